@@ -18,7 +18,7 @@ func small(dir string, fs vfs.FS) config {
 		panic(err)
 	}
 	cfg.memTable, cfg.stripes = 256<<10, 1<<8
-	cfg.pace = pace{time.Millisecond, 4 * time.Millisecond, time.Millisecond, time.Millisecond, 50 * time.Millisecond, time.Hour, time.Hour, time.Hour, 0}
+	cfg.pace = pace{time.Millisecond, 4 * time.Millisecond, time.Millisecond, time.Millisecond, 50 * time.Millisecond, time.Hour, time.Hour, time.Hour, 0, time.Hour}
 	return cfg
 }
 

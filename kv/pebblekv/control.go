@@ -76,7 +76,7 @@ func (c control) Repaired(partitions []int, epoch uint64) error {
 
 // syncEntries makes all entries durable, even if Options.NoSync is set.
 func (c control) syncEntries() error {
-	return c.readOnce(context.Background(), func(e *engine) error {
+	return c.useBesideClaims(context.Background(), func(e *engine) error {
 		if err := e.writable(); err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (c control) Salvage(ctx context.Context, partitions []int, apply func([]kv.
 	}
 	for _, in := range c.incidents.load().where(affected) {
 		files := integrity.SalvageFiles{FS: c.cfg.fs, Dir: c.cfg.keptDir(in.Number), Options: readerOptions(), Tables: in.Tables}
-		if err := salvageEntries(ctx, files, common(in), apply); err != nil {
+		if err := c.cfg.salvageEntries(ctx, files, common(in), apply); err != nil {
 			return err
 		}
 	}
@@ -112,8 +112,8 @@ func (c control) markSalvaged(matches func(*incident) bool) error {
 	})
 }
 
-// salvageEntries passes the newest readable entry of each key in partitions to apply.
-func salvageEntries(ctx context.Context, files integrity.SalvageFiles, partitions []int, apply func([]kv.Entry) error) error {
+// salvageEntries passes the newest readable entry of each key in partitions to apply, and then their waiting claims.
+func (c *config) salvageEntries(ctx context.Context, files integrity.SalvageFiles, partitions []int, apply func([]kv.Entry) error) error {
 	spans := make([]pebble.KeyRange, len(partitions))
 	for i, p := range partitions {
 		spans[i] = partitionSpan(p)
@@ -136,10 +136,13 @@ func salvageEntries(ctx context.Context, files integrity.SalvageFiles, partition
 		size = 0
 		return apply(full)
 	})
-	if err != nil || len(batch) == 0 {
+	if err == nil && len(batch) > 0 {
+		err = apply(batch)
+	}
+	if err != nil {
 		return err
 	}
-	return apply(batch)
+	return c.salvageClaims(ctx, files, partitions, apply)
 }
 
 // newestEntry returns the newest valid entry among the encoded values of one key. It compares versions, because
@@ -197,7 +200,7 @@ func (c control) SalvageSetAside(ctx context.Context, apply func([]kv.Entry) err
 		if err != nil {
 			return err
 		}
-		if err := salvageEntries(ctx, files, c.cfg.allPartitions(), apply); err != nil {
+		if err := c.cfg.salvageEntries(ctx, files, c.cfg.allPartitions(), apply); err != nil {
 			return err
 		}
 	}

@@ -166,6 +166,9 @@ func (w *workload) entry() kv.Entry {
 	}
 	e.Value = bytes.Repeat(fmt.Appendf(nil, "%d ", w.time), size)
 	e.Version.Time = w.time
+	if w.rnd.IntN(2) == 0 {
+		e.ContentType = claimOf(e).ContentType
+	}
 	return e
 }
 
@@ -183,7 +186,7 @@ func (w *workload) batch() []kv.Entry {
 // step makes one random call and records its outcome in the model.
 func (w *workload) step(s *Store, m *model) error {
 	ctx := context.Background()
-	switch w.rnd.IntN(12) {
+	switch w.rnd.IntN(13) {
 	case 0:
 		text := fmt.Sprint(w.time)
 		err := s.SaveMeta(ctx, "identity", []byte(text))
@@ -204,6 +207,8 @@ func (w *workload) step(s *Store, m *model) error {
 		return err
 	case 2:
 		return w.purge(s, m)
+	case 3:
+		return s.useBesideClaims(ctx, (*engine).settleOldClaims)
 	}
 	batch := w.batch()
 	err := s.Apply(ctx, batch, nil)
@@ -257,7 +262,7 @@ func TestPowerCutsKeepAcknowledgedWritesAndExactCounts(t *testing.T) {
 			w := &workload{rnd: rand.New(rand.NewPCG(seed, 1)), large: seed%4 == 3}
 			m, fs := newModel(), vfs.NewCrashableMem()
 			for range 8 {
-				s := mustOpen(t, sharingConfig(fs))
+				s := openWaiting(t, sharingConfig(fs))
 				m.check(t, s)
 				checkMeta(t, s, m.meta)
 				for range w.rnd.IntN(40) {
@@ -293,7 +298,7 @@ func TestReopenKeepsEntriesAndMetadata(t *testing.T) {
 	w := &workload{rnd: rand.New(rand.NewPCG(1, 1))}
 	m := newModel()
 	for range 4 {
-		s := mustOpen(t, cfg)
+		s := openWaiting(t, cfg)
 		m.check(t, s)
 		checkMeta(t, s, m.meta)
 		for range 30 {

@@ -218,9 +218,9 @@ func TestEarlierReleasesRefuseAStoreUnderRepair(t *testing.T) {
 	s := mustOpen(t, d.cfg)
 	defer s.Close()
 	awaitContained(t, s)
-	released := formatText(formatVersion, d.cfg.partitions)
-	if text := string(d.read(t, d.cfg.path(formatName))); checkFormat(formatName, text, d.cfg.partitions) == nil {
-		t.Errorf("FORMAT is %q while partitions are empty", text)
+	released := formatText(firstFormat, d.cfg.partitions)
+	if d.opensInEarlierReleases(t) {
+		t.Errorf("FORMAT is %q while partitions are empty", d.read(t, d.cfg.path(formatName)))
 	}
 	refill(t, s, d.checkIsolated(t, s))
 	if text := string(d.read(t, d.cfg.path(formatName))); text != released {

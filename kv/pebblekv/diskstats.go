@@ -36,7 +36,7 @@ type statistics struct{ *Store }
 
 // DiskStats implements [diskstats.Source].
 func (s statistics) DiskStats() (report diskstats.Report, err error) {
-	err = s.readOnce(context.Background(), func(e *engine) error {
+	err = s.useBesideClaims(context.Background(), func(e *engine) error {
 		report = e.diskStats()
 		return nil
 	})

@@ -36,11 +36,10 @@ type dropper struct{ *Store }
 
 // DropPartitions implements ability.Dropper.
 func (d dropper) DropPartitions(ctx context.Context, partitions []int) error {
-	e, err := d.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer e.users.leave()
+	return d.use(ctx, func(e *engine) error { return d.drop(ctx, e, partitions) })
+}
+
+func (d dropper) drop(ctx context.Context, e *engine, partitions []int) error {
 	defer sleep.Wake(e.emptied)
 	var large []int
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(partitions))) {

@@ -302,7 +302,7 @@ func TestSalvageSkipsDroppedEntries(t *testing.T) {
 		files, err := integrity.FindSalvageFiles(cfg.fs, cfg.path(databaseName), readerOptions())
 		must(t, err)
 		salvaged := 0
-		must(t, salvageEntries(t.Context(), files, cfg.allPartitions(), func(batch []kv.Entry) error {
+		must(t, s.cfg.salvageEntries(t.Context(), files, cfg.allPartitions(), func(batch []kv.Entry) error {
 			salvaged += len(batch)
 			return nil
 		}))

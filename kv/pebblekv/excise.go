@@ -19,12 +19,10 @@ import (
 // every level, so that no older entry reappears. That also removes intact entries, so their SSTables are first
 // preserved as hard links.
 //
-// Only the goroutine that runs containDamage adds such incidents or advances their stage.
+// No claim may wait, so the records of claims are needed only if the engine could not read them. Only the goroutine that runs
+// containDamage advances the stage of such incidents.
 func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 	pending := s.incidents.load().tableIncidents()
-	if len(pending) == 0 {
-		return nil
-	}
 	if err := e.writable(); err != nil {
 		return err
 	}
@@ -45,7 +43,7 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 		return err
 	}
 	return s.incidents.update(func(h *history) {
-		h.Recount = h.Recount || !(extent{Derived: true}).contains(damaged)
+		h.Recount = h.Recount || !(extent{Derived: true, Claims: true}).contains(damaged)
 		h.Reindex = h.Reindex || damaged.Expiry
 		for _, in := range h.tableIncidents() {
 			in.Stage = stageEmptied
@@ -70,7 +68,7 @@ func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) err
 	if err := e.makeKeptDir(dir); err != nil {
 		return err
 	}
-	tables, err := e.linkTables(ctx, dir, e.spans(extent{Closed: in.Closed}))
+	tables, err := e.linkTables(ctx, dir, e.spans(extent{Closed: in.Closed, Claims: in.Claims}))
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func stageExpiry(batch *pebble.Batch, partition int, old *head, now *kv.Entry) (
 // result.
 func (s *Store) Stats(now int64) kv.Stats {
 	var st kv.Stats
-	err := s.read(context.Background(), func(e *engine) (err error) {
+	err := s.readBesideClaims(context.Background(), func(e *engine) (err error) {
 		st, err = e.stats(now)
 		return err
 	})
@@ -111,13 +111,16 @@ type lastStats struct {
 }
 
 func (e *engine) stats(now int64) (kv.Stats, error) {
-	sum := e.ledger.load()
+	sum := e.visibleCounts()
 	it, err := e.expired(e.sweep.bound(), now)
 	if err != nil {
 		return kv.Stats{}, err
 	}
 	defer e.meter.prompt.finish(it)
 	for ok := it.First(); ok; ok = it.Next() {
+		if _, _, key, _ := parseExpiryKey(it.Key()); e.claims.find(key) != nil { // A claim does not expire.
+			continue
+		}
 		size, _ := binary.Uvarint(it.Value())
 		sum.keys--
 		sum.bytes -= int64(size)
@@ -149,12 +152,15 @@ func (e *engine) expired(from []byte, now int64) (*pebble.Iterator, error) {
 }
 
 // Expire implements [kv.Expirer]. It finds expired entries through an index, so it is cheap if there are none.
-func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) {
-	e, err := s.enter(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer e.users.leave()
+func (s *Store) Expire(ctx context.Context, now int64, budget int) (swept int, err error) {
+	err = s.useBesideClaims(ctx, func(e *engine) (err error) {
+		swept, err = e.expire(ctx, now, budget)
+		return err
+	})
+	return swept, err
+}
+
+func (e *engine) expire(ctx context.Context, now int64, budget int) (int, error) {
 	if e.readOnly || e.placement.refusal() != nil {
 		return 0, nil
 	}
@@ -264,6 +270,9 @@ func (w *work) sweepKey(indexed []byte, now int64) (bool, error) {
 	if old == nil || old.Deleted || old.Expires != expires {
 		// The index key is stale. A write has already deleted it, but a recount may have added it again.
 		return false, w.batch.Delete(indexed, nil)
+	}
+	if c := w.claims.find(key); c != nil {
+		return false, w.stageSettling(c) // That also removes the hidden entry from the index.
 	}
 	if old.Live(now) {
 		return false, nil

@@ -9,14 +9,16 @@ import (
 )
 
 // extent describes which parts of the database need repair. The parts are the metadata, the expiry index, each
-// partition, and the derived records. Their key ranges cover the key space without gaps, so the extent of a bad
-// block includes every key at which Pebble would seek into that block to split its table.
+// partition, the derived records, and the records of claims. Their key ranges cover each table without gaps, so the extent
+// of a bad block includes every key at which Pebble would seek into that block to split its table.
 type extent struct {
 	// Metadata selects the counts and the metadata, and Expiry selects the expiry index.
 	Metadata bool `json:"metadata,omitempty"`
 	Expiry   bool `json:"expiry,omitempty"`
 	// Derived selects all summaries and the other indexes.
 	Derived bool `json:"derived,omitempty"`
+	// Claims selects the records of claims.
+	Claims bool `json:"claims,omitempty"`
 	// Closed lists the affected partitions in ascending order. The slice is never modified.
 	Closed []int `json:"closed,omitempty"`
 }
@@ -42,7 +44,7 @@ func (c *config) extentOf(first, last []byte) extent {
 	overlaps := func(span pebble.KeyRange) bool {
 		return bytes.Compare(span.Start, last) <= 0 && bytes.Compare(first, span.End) < 0
 	}
-	x := extent{Metadata: overlaps(metadataSpan), Expiry: overlaps(expirySpan), Derived: overlaps(c.derivedSpan())}
+	x := extent{Metadata: overlaps(metadataSpan), Expiry: overlaps(expirySpan), Derived: overlaps(c.derivedSpan()), Claims: overlaps(claimSpan)}
 	p := sort.Search(c.partitions, func(p int) bool { return bytes.Compare(first, partitionSpan(p).End) < 0 })
 	for ; p < c.partitions && overlaps(partitionSpan(p)); p++ {
 		x.Closed = append(x.Closed, p)
@@ -54,7 +56,9 @@ func (c *config) allPartitions() []int {
 	return c.extentOf([]byte{prefixEntries}, []byte{prefixEntries + 1}).Closed
 }
 
-func (x extent) empty() bool { return !x.Metadata && !x.Expiry && !x.Derived && len(x.Closed) == 0 }
+func (x extent) empty() bool {
+	return !x.Metadata && !x.Expiry && !x.Derived && !x.Claims && len(x.Closed) == 0
+}
 
 func (x extent) union(other extent) extent {
 	partitions := slices.Concat(x.Closed, other.Closed)
@@ -63,6 +67,7 @@ func (x extent) union(other extent) extent {
 		Metadata: x.Metadata || other.Metadata,
 		Expiry:   x.Expiry || other.Expiry,
 		Derived:  x.Derived || other.Derived,
+		Claims:   x.Claims || other.Claims,
 		Closed:   slices.Compact(partitions),
 	}
 }
@@ -77,7 +82,7 @@ func (x extent) without(partitions []int) extent {
 }
 
 func (x extent) contains(other extent) bool {
-	hasUnits := (x.Metadata || !other.Metadata) && (x.Expiry || !other.Expiry) && (x.Derived || !other.Derived)
+	hasUnits := (x.Metadata || !other.Metadata) && (x.Expiry || !other.Expiry) && (x.Derived || !other.Derived) && (x.Claims || !other.Claims)
 	return hasUnits && len(other.without(x.Closed).Closed) == 0
 }
 
@@ -101,6 +106,9 @@ func (c *config) spans(x extent) (spans []pebble.KeyRange) {
 	}
 	if x.Derived {
 		add(c.derivedSpan())
+	}
+	if x.Claims {
+		add(claimSpan)
 	}
 	return spans
 }

@@ -74,7 +74,7 @@ func faultRun(t *testing.T, inj *injector) int64 {
 		s = mustOpen(t, cfg)
 	}
 	for range 60 {
-		if err := w.step(s, m); err != nil && !allowedError(err) {
+		if err := errors.Join(claimKeeper{s}.LetClaimsWait(), w.step(s, m)); err != nil && !allowedError(err) {
 			t.Fatalf("a call while the disk fails: %v; want nil, ErrUnavailable or ErrFull", err)
 		}
 		key := fmt.Appendf(nil, "key %d", w.rnd.IntN(40))
@@ -144,7 +144,7 @@ func waitWorking(t *testing.T, s *Store, m *model) {
 		if err := put(s, e); err != nil {
 			return err
 		}
-		return s.readOnce(t.Context(), func(current *engine) error {
+		return s.useBesideClaims(t.Context(), func(current *engine) error {
 			current.disk.settle()
 			return current.trusted()
 		})

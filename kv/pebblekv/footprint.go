@@ -27,7 +27,7 @@ func (s *Store) Footprint(ctx context.Context, held []int) (sizing.Footprint, er
 	}
 	reserved := min(int64(usage.AvailBytes), s.room.kept(forValue, usage))
 	out.Headroom = max(0, reserved-s.room.kept(forJoin, usage))
-	err = s.read(ctx, func(e *engine) (err error) {
+	err = s.readBesideClaims(ctx, func(e *engine) (err error) {
 		out.Overhead = e.logGrowth(usage)
 		out.Reserve = e.reserveGrowth(usage)
 		out.Partitions, err = e.partitionSizes(held)

@@ -31,8 +31,12 @@ const (
 	keptName     = "damaged"
 	trialName    = "TRIAL" // a temporary file; see room.probeWrite
 
-	formatVersion = 1
-	formatTitle   = "ThunderDB disk store"
+	// A store starts in firstFormat, and gets claimsFormat before its first claim waits; see claims.go.
+	firstFormat  = 1
+	claimsFormat = 2
+	newestFormat = claimsFormat
+
+	formatTitle = "ThunderDB disk store"
 	// repairLine is the second line of FORMAT during a repair. Earlier releases expect the version there, so
 	// they refuse to open the store.
 	repairLine = "under repair\n"
@@ -69,40 +73,40 @@ func InUse(dir string) bool {
 }
 
 // formatText is the content of FORMAT.
-func formatText(version, partitions int) string {
+func formatText(version int32, partitions int) string {
 	return fmt.Sprintf("%s\nformat %d\npartitions %d\n", formatTitle, version, partitions)
 }
 
 var errLaterFormat = errors.New("use the version that wrote it")
 
-// checkFormat returns an error unless text is a valid FORMAT file with a supported version and the given number
-// of partitions.
-func checkFormat(path, text string, partitions int) error {
+// parseFormat returns the version in a FORMAT file. It returns an error unless the file is valid, and has a supported version
+// and the given number of partitions.
+func parseFormat(path, text string, partitions int) (version int32, err error) {
 	title, rest, _ := strings.Cut(text, "\n")
-	var version, had int
+	var had int
 	if title != formatTitle {
-		return fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, damageAdvice)
+		return 0, fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\n", &version); err != nil || version < 1 {
-		return fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, damageAdvice)
+		return 0, fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
-	if version > formatVersion {
-		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d: %w",
-			path, version, formatVersion, errLaterFormat)
+	if version > newestFormat {
+		return 0, fmt.Errorf("%s: the store has format %d, but this version supports only formats up to %d: %w",
+			path, version, newestFormat, errLaterFormat)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\npartitions %d\n", &version, &had); err != nil {
-		return fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, damageAdvice)
+		return 0, fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
 	if had != partitions {
-		return fmt.Errorf("%s: the store has %d partitions, not %d: the count is fixed when a cluster is bootstrapped",
+		return 0, fmt.Errorf("%s: the store has %d partitions, not %d: the count is fixed when a cluster is bootstrapped",
 			path, had, partitions)
 	}
-	return nil
+	return version, nil
 }
 
 // writeFormat replaces FORMAT.
-func (c *config) writeFormat(repairing bool) error {
-	text := formatText(formatVersion, c.partitions)
+func (c *config) writeFormat(version int32, repairing bool) error {
+	text := formatText(version, c.partitions)
 	if repairing {
 		text = strings.Replace(text, "\n", "\n"+repairLine, 1)
 	}
@@ -133,9 +137,11 @@ func (c *config) prepare() (dirState, error) {
 	}
 	_ = c.fs.Remove(c.path(trialName)) // A crash during room.probeWrite leaves this file behind.
 	withoutRepair := strings.Replace(text, repairLine, "", 1)
-	if err := checkFormat(c.path(formatName), withoutRepair, c.partitions); err != nil {
+	version, err := parseFormat(c.path(formatName), withoutRepair, c.partitions)
+	if err != nil {
 		return c.restoreFormat(err)
 	}
+	c.format.Store(version)
 	if withoutRepair != text {
 		return underRepair, nil
 	}
@@ -144,7 +150,7 @@ func (c *config) prepare() (dirState, error) {
 
 // restoreFormat recreates a damaged FORMAT file if SYNCED confirms the number of partitions. Otherwise it
 // returns refusal. It never replaces a FORMAT with a later version, because that release may have left an
-// outdated SYNCED behind.
+// outdated SYNCED behind. The first format suffices, because an engine settles the claims in a store of any format.
 func (c *config) restoreFormat(refusal error) (dirState, error) {
 	record, found := integrity.LoadSyncRecord(c.fs, c.path(syncedName))
 	if !found || record.Partitions != c.partitions || errors.Is(refusal, errLaterFormat) {
@@ -154,7 +160,7 @@ func (c *config) restoreFormat(refusal error) (dirState, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := c.writeFormat(h.repairing()); err != nil {
+	if err := c.writeFormat(firstFormat, h.repairing()); err != nil {
 		return 0, err
 	}
 	c.log.Warn("a file of the store was damaged, and is written again", "path", c.path(formatName))
@@ -185,7 +191,7 @@ func (c *config) prepareUnformatted() (dirState, error) {
 	if err := c.fs.RemoveAll(c.path(databaseName)); err != nil {
 		return 0, unavailable(err)
 	}
-	if err := writeFile(c.fs, c.path(unfinished), formatText(formatVersion, c.partitions)); err != nil {
+	if err := writeFile(c.fs, c.path(unfinished), formatText(firstFormat, c.partitions)); err != nil {
 		return 0, unavailable(err)
 	}
 	return created, c.syncDir(c.dir)

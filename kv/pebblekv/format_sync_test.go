@@ -15,7 +15,7 @@ func TestRepairLineInFormatSurvivesAPowerCut(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	s := mustOpen(t, crashConfig(fs))
 	defer s.Close()
-	must(t, s.cfg.writeFormat(true))
+	must(t, s.cfg.writeFormat(firstFormat, true))
 	text, err := readFile(fs.CrashClone(vfs.CrashCloneCfg{}), s.cfg.path(formatName))
 	must(t, err)
 	if !strings.Contains(text, repairLine) {

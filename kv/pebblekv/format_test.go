@@ -103,8 +103,8 @@ func TestOpenRefusesUnusableDirectoriesAndSaysWhy(t *testing.T) {
 		},
 		"newer format": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)
-			mustWrite(t, cfg.fs, cfg.path(formatName), formatText(formatVersion+1, 5))
-			refusal(t, cfg, nil, cfg.path(formatName), "format 2", "use the version that wrote it")
+			mustWrite(t, cfg.fs, cfg.path(formatName), formatText(newestFormat+1, 5))
+			refusal(t, cfg, nil, cfg.path(formatName), "format 3", "use the version that wrote it")
 		},
 		"format garbled": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)

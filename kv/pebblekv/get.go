@@ -14,7 +14,7 @@ import (
 // Get implements [kv.Store]. If the key is being written, Get waits until that write has finished or ctx is
 // done. It returns [kv.ErrUnavailable] if the disk has failed, and [kv.ErrCorrupt] if the data is damaged.
 func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err error) {
-	err = s.read(ctx, func(e *engine) (err error) {
+	err = s.readBesideClaims(ctx, func(e *engine) (err error) {
 		entry, err = e.get(ctx, key, dst)
 		return err
 	})
@@ -59,7 +59,7 @@ func (e *engine) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 	return cached.Entry, true
 }
 
-// cachedHead returns a key's cached entry, unless the key is being written. The value aliases buffer, and may
+// cachedHead returns a key's cached entry, unless the key is being written. The value must not be modified, and may
 // be missing unless withValue is set.
 func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (cached head, found bool) {
 	parts := &e.stripes[e.stripe(key)].parts
@@ -69,6 +69,11 @@ func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (c
 	defer parts.Release(1)
 	if e.gate.CheckKey(context.Background(), key) != nil {
 		return head{}, false
+	}
+	if c := e.claims.find(key); c != nil {
+		cached = c.head
+		cached.Key = key
+		return cached, e.trusted() == nil
 	}
 	if withValue {
 		cached, found = e.cached.entry(key, buffer)
@@ -91,6 +96,9 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	defer parts.Release(1)
 	if err := e.gate.CheckKey(ctx, key); err != nil {
 		return kv.Entry{}, err
+	}
+	if c := e.claims.find(key); c != nil {
+		return e.copyOut(c.entryFor(key), dst)
 	}
 	if cached, found := e.cached.entry(key, &room.row); found {
 		e.cached.lookups.countHit()

@@ -240,13 +240,27 @@ func (l *incidentLog) updateLocked(change func(*history)) error {
 		return err
 	}
 	if marked := next.repairing(); marked != l.marked {
-		if err := l.cfg.writeFormat(marked); err != nil {
+		if err := l.cfg.writeFormat(l.cfg.format.Load(), marked); err != nil {
 			return err
 		}
 		l.marked = marked
 	}
 	l.current.Store(next)
 	l.cfg.gate.MarkEmptied(next.emptied())
+	return nil
+}
+
+// raiseFormat durably changes the version in FORMAT, which also shows whether a repair is in progress.
+func (l *incidentLog) raiseFormat(version int32) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.cfg.dirs.check(); err != nil {
+		return unavailable(err)
+	}
+	if err := l.cfg.writeFormat(version, l.marked); err != nil {
+		return err
+	}
+	l.cfg.format.Store(version)
 	return nil
 }
 

@@ -46,6 +46,7 @@ func TestIndexAgreesWithAScan(t *testing.T) {
 			if h.compared < 1000 {
 				t.Errorf("only %d changes were compared", h.compared)
 			}
+			must(t, h.engine().settleAllClaims())
 			h.checkNoListedRecordIsLeftOver()
 			checkKeyRecords(t, h.s)
 		})
@@ -71,7 +72,7 @@ func (h *indexHistory) open() {
 	h.disk = newSizedFS(h.fs)
 	cfg := crashConfig(h.disk)
 	cfg.noSync = h.noSync
-	h.s = mustOpen(h.t, cfg)
+	h.s = openWaiting(h.t, cfg)
 }
 
 func (h *indexHistory) key() []byte { return fmt.Appendf(nil, "%x", h.rnd.IntN(1<<(3+h.rnd.IntN(10)))) }
@@ -184,7 +185,7 @@ func (h *indexHistory) fillDisk() {
 func (h *indexHistory) drop() {
 	partition := h.partition()
 	must(h.t, h.s.purgeExpiring(h.t.Context(), partition, math.MaxInt64))
-	must(h.t, h.engine().deleteRanges([]int{partition}))
+	must(h.t, h.s.use(h.t.Context(), func(e *engine) error { return e.deleteRanges([]int{partition}) }))
 }
 
 // excise loses a partition, and sometimes the index. It then refills half of the partition.

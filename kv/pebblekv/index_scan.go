@@ -55,13 +55,31 @@ func (s *Store) scanChanges(ctx context.Context, partition int, from []byte, sca
 		return err
 	}
 	scan.scanCursor = newScanCursor(partition, from, scan.end)
-	return s.read(ctx, func(e *engine) error {
-		for scan.more() {
-			if err := scan.advance(ctx, e); err != nil {
-				return err
-			}
+	visit := scan.visit
+	// The cursor passes the entries that do not match, and so can be ahead of a claim. Another attempt goes back to resume.
+	resume := scanCursor{next: slices.Clone(scan.next)}
+	visitAndResume := func(e *kv.Entry) bool {
+		resume.next = append(appendEntryKey(resume.next[:0], partition, e.Key), 0)
+		resume.done = !visit(e)
+		return !resume.done
+	}
+	return s.readBesideClaims(ctx, func(e *engine) error {
+		if resume.done {
+			return nil
 		}
-		return nil
+		scan.next = append(scan.next[:0], resume.next...)
+		scan.done = false
+		claims := e.claims.inRange(partition, scan.next[entryHeader:], scan.end)
+		claims = slices.DeleteFunc(claims, func(c *waitingClaim) bool { return !scan.wants(&c.Entry) })
+		return mergeClaims(claims, visitAndResume, func(visit func(*kv.Entry) bool) error {
+			scan.visit = visit
+			for scan.more() {
+				if err := scan.advance(ctx, e); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	})
 }
 
@@ -74,9 +92,13 @@ type changeScan struct {
 	visit    func(*kv.Entry) bool
 }
 
+func (s *changeScan) wants(e *kv.Entry) bool {
+	return e.Version.Time >= s.since || (s.volatile && derived.Volatile(e))
+}
+
 // offer calls visit if the entry matches the scan's filter, and reports whether it matched.
 func (s *changeScan) offer(e *kv.Entry) bool {
-	wanted := e.Version.Time >= s.since || s.volatile && derived.Volatile(e)
+	wanted := s.wants(e)
 	if wanted {
 		s.done = !s.visit(e)
 	}
@@ -214,9 +236,16 @@ func (e *engine) indexError(err error) error {
 	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", derived.ErrNotCovered, plain(err)))
 }
 
-// withEntry calls use with the entry under the Pebble key stored, if there is one.
+// withEntry calls use with the entry or waiting claim of the Pebble key stored, if there is one.
 func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
 	key := stored[entryHeader:]
+	if c := e.claims.find(key); c != nil {
+		if err := e.trusted(); err != nil {
+			return err
+		}
+		use(new(c.entryFor(key)))
+		return nil
+	}
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {
 		return err

@@ -24,7 +24,7 @@ func (x indexes) ScanTombstones(ctx context.Context, partition int, cursor []byt
 		scanCursor: scanCursor{partition: partition, next: slices.Concat(start, cursor), upper: appendTime(start, max(0, before))},
 		visit:      visit,
 	}
-	err := x.read(ctx, func(e *engine) error {
+	err := x.readBesideClaims(ctx, func(e *engine) error {
 		for scan.more() {
 			if err := scan.advance(ctx, e); err != nil {
 				return err

@@ -20,6 +20,7 @@ import (
 //	6 sequence                        the journal of the summaries, see package sums
 //	7 to 9                            the change index, see index.go
 //	10 and 11                         the key index, see keyindex.go
+//	255 1 number                      the records of waiting claims, see claims_record.go
 //
 // A partition takes 4 bytes. An expiry takes 8, with its sign bit flipped. This layout is stored on disk, so
 // changing it requires a new format version; see format.go.
@@ -30,6 +31,7 @@ const (
 	prefixEntries   = 4
 	prefixDerived   = 5
 	prefixSummaries = 6
+	prefixClaims    = 255
 
 	partitionSize = 4
 	entryHeader   = 1 + partitionSize

@@ -16,7 +16,7 @@ var metaKeys = pebble.KeyRange{Start: []byte{prefixMeta}, End: []byte{prefixMeta
 
 // LoadMeta implements [kv.Metadata].
 func (s *Store) LoadMeta(ctx context.Context, name string) (data []byte, err error) {
-	err = s.read(ctx, func(e *engine) (err error) {
+	err = s.readBesideClaims(ctx, func(e *engine) (err error) {
 		data, err = e.loadMeta(name)
 		return err
 	})
@@ -35,11 +35,10 @@ func (e *engine) loadMeta(name string) ([]byte, error) {
 
 // SaveMeta implements [kv.Metadata]. It always syncs, even if [Options].NoSync is set.
 func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
-	e, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer e.users.leave()
+	return s.useBesideClaims(ctx, func(e *engine) error { return e.saveMeta(name, data) })
+}
+
+func (e *engine) saveMeta(name string, data []byte) error {
 	if err := e.writable(); err != nil {
 		return err
 	}

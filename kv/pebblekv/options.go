@@ -91,6 +91,7 @@ type config struct {
 	unverified *pathSet // the tables whose reads have failed for a reason other than damage
 	dirs       *directories
 	tasks      *task.Set
+	format     *atomic.Int32 // the version in FORMAT
 }
 
 // pace holds a store's intervals and timeouts, so that tests can change them.
@@ -103,6 +104,7 @@ type pace struct {
 	placementCheck        time.Duration // the interval between checks that the files are still in place
 	verifyRest            time.Duration // the minimum pause between steps of summary verification
 	verifyPeriod          time.Duration // the minimum duration of each verification pass after the first
+	claimRound            time.Duration // the pause between rounds of the upkeep of waiting claims
 }
 
 // retries returns the pauses between the failed attempts of a background task.
@@ -114,6 +116,7 @@ var usualPace = pace{
 	firstRetry: 10 * time.Millisecond, lastRetry: 2 * time.Second, roomCheck: 100 * time.Millisecond,
 	shortPause: 100 * time.Millisecond, readPatience: 2 * time.Second, reclaimCheck: 5 * time.Second,
 	placementCheck: 250 * time.Millisecond, verifyRest: 10 * time.Second, verifyPeriod: scrubPeriod,
+	claimRound: 250 * time.Millisecond,
 }
 
 // config validates the options and applies their defaults.

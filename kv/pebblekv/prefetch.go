@@ -174,7 +174,7 @@ func (e *engine) planWindow(count int, key func(int) ([]byte, derived.Use)) (loa
 	for i := range count {
 		l := keyLoad{index: i}
 		l.key, l.use = key(i)
-		if e.isCached(l.key, l.use, &room.row) {
+		if e.isCached(l.key, l.use, &room.row) || e.claims.find(l.key) != nil {
 			continue
 		}
 		l.partition = kv.Partition(l.key, e.partitions)

@@ -12,11 +12,10 @@ import (
 // reserved space is nearly exhausted or the store is read-only.
 func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	clear(purged)
-	e, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer e.users.leave()
+	return s.use(ctx, func(e *engine) error { return e.purge(ctx, refs, purged) })
+}
+
+func (e *engine) purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	w := works.Get().(*work)
 	defer w.release()
 	w.engine = e

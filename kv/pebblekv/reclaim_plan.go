@@ -23,7 +23,7 @@ func (c *config) partStart(part int) []byte {
 }
 
 // endOfPart is a [pebble.SpanPolicyFunc] that splits SSTables at the boundaries of the reclaimParts key ranges,
-// and before the derived records.
+// before the derived records, and before the records of claims.
 func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	for part := 1; part < reclaimParts; part++ {
 		end = c.partStart(part)
@@ -33,6 +33,9 @@ func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ err
 	}
 	if bytes.Compare(first, derivedKeys.Start) < 0 {
 		return pebble.SpanPolicy{}, derivedKeys.Start, nil
+	}
+	if bytes.Compare(first, claimSpan.Start) < 0 {
+		return pebble.SpanPolicy{}, claimSpan.Start, nil
 	}
 	return pebble.SpanPolicy{}, nil, nil
 }

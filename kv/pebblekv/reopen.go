@@ -41,11 +41,18 @@ func (s *Store) openEngine() (*engine, error) {
 		}
 	}
 	e, err := s.openVerified(known)
-	if err == nil && e.estimated {
+	if err != nil {
+		return nil, err
+	}
+	if e.estimated {
 		s.incidents.noteRecount()
 		sleep.Wake(s.cfg.suspects.added)
 	}
-	return e, err
+	if e.lostClaims != nil {
+		s.noteLostClaims(e.lostClaims)
+		sleep.Wake(s.cfg.suspects.added)
+	}
+	return e, nil
 }
 
 // createEngine creates an empty database. It has no read-only fallback, which would accept an incomplete one.

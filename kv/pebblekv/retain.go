@@ -44,7 +44,7 @@ func (c control) BeginRebuild(cluster string) error {
 // RetainEntries implements [damage.LossControl]. It records the incident before it links the files, so that a
 // crash leaves no untracked files.
 func (c control) RetainEntries(ctx context.Context, cluster string) error {
-	return c.readOnce(ctx, func(e *engine) error {
+	return c.use(ctx, func(e *engine) error {
 		if err := e.writable(); err != nil {
 			return err
 		}

@@ -5,7 +5,8 @@ import "testing"
 // opensInEarlierReleases reports whether the releases that ignore DAMAGE accept the store.
 func (d *fixture) opensInEarlierReleases(t *testing.T) bool {
 	t.Helper()
-	return checkFormat(formatName, string(d.read(t, d.cfg.path(formatName))), d.cfg.partitions) == nil
+	version, err := parseFormat(formatName, string(d.read(t, d.cfg.path(formatName))), d.cfg.partitions)
+	return err == nil && version == firstFormat
 }
 
 func TestEarlierReleasesRefuseAStoreUntilItIsRecounted(t *testing.T) {
@@ -31,7 +32,7 @@ func TestCrashAtTheEndOfARepairDoesNotPreventARollback(t *testing.T) {
 	s := mustOpen(t, d.cfg)
 	must(t, s.Close())
 	must(t, s.incidents.update(func(*history) {}))
-	must(t, s.cfg.writeFormat(true))
+	must(t, s.cfg.writeFormat(firstFormat, true))
 	must(t, mustOpen(t, d.cfg).Close())
 	if !d.opensInEarlierReleases(t) {
 		t.Error("the store is still marked, although no repair is open")

@@ -33,13 +33,16 @@ func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 		return err
 	}
 	cursor := newScanCursor(partition, from, end)
-	return s.read(ctx, func(e *engine) error {
-		for cursor.more() {
-			if err := e.scanSome(ctx, &cursor, visit); err != nil {
-				return err
+	return s.readBesideClaims(ctx, func(e *engine) error {
+		claims := e.claims.inRange(partition, cursor.next[entryHeader:], end)
+		return mergeClaims(claims, visit, func(visit func(*kv.Entry) bool) error {
+			for cursor.more() {
+				if err := e.scanSome(ctx, &cursor, visit); err != nil {
+					return err
+				}
 			}
-		}
-		return nil
+			return nil
+		})
 	})
 }
 

@@ -116,7 +116,7 @@ func (s *Store) reverify(ctx context.Context) error {
 
 // tablePaths returns the files of all tables.
 func (s *Store) tablePaths(ctx context.Context) (paths []string, err error) {
-	err = s.readOnce(ctx, func(e *engine) error {
+	err = s.useBesideClaims(ctx, func(e *engine) error {
 		tables, err := e.tables()
 		for i := range tables {
 			paths = append(paths, e.tablePath(&tables[i]))

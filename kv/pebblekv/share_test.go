@@ -176,7 +176,7 @@ func cutPowerDuringAWrite(t *testing.T, fs *vfs.MemFS, w *workload, m *model) *v
 	var armed atomic.Bool
 	remains := make(chan *vfs.MemFS, 1)
 	cut := vfs.CrashCloneCfg{UnsyncedDataPercent: 50 + 50*w.rnd.IntN(2), RNG: rand.New(rand.NewPCG(w.rnd.Uint64(), 1))}
-	s := mustOpen(t, sharingConfig(errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	s := openWaiting(t, sharingConfig(errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if isLogSync(op) && armed.CompareAndSwap(true, false) {
 			remains <- fs.CrashClone(cut)
 		}

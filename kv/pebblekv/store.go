@@ -84,6 +84,8 @@ func open(cfg config) (*Store, error) {
 	cfg.unverified = newPathSet()
 	cfg.dirs = new(directories)
 	cfg.tasks = new(task.Set)
+	cfg.format = new(atomic.Int32)
+	cfg.format.Store(firstFormat)
 	s := &Store{
 		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), throttle: new(logthrottle.Throttle),
 		lost: make(chan struct{}), stop: make(chan struct{}),
@@ -149,29 +151,43 @@ func (s *Store) create() (*engine, error) {
 	return e, nil
 }
 
-// enter returns the current engine with a reference held. The caller must release it with users.leave.
-func (s *Store) enter(ctx context.Context) (*engine, error) {
+// use calls do with the current engine, in which no claim waits meanwhile. It is the way into the engine for all code that does
+// not take waiting claims into account; see claims.go.
+func (s *Store) use(ctx context.Context, do func(e *engine) error) error {
+	return s.useBesideClaims(ctx, func(e *engine) error {
+		return e.withoutClaims(ctx, func() error { return do(e) })
+	})
+}
+
+// useBesideClaims is [Store.use] for code that handles the waiting claims itself, or does not depend on the entries.
+func (s *Store) useBesideClaims(ctx context.Context, do func(e *engine) error) error {
 	for {
 		c := s.now.Load()
 		if c.engine == nil {
-			return nil, c.err
+			return c.err
 		}
 		if c.engine.users.enter() {
-			return c.engine, nil
+			return c.engine.serve(do)
 		}
 		select {
 		case <-c.over:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
 
-// read calls do with the current engine. If that fails because the disk has filled up, it waits briefly for the
+// serve calls do, and then releases the caller's reference.
+func (e *engine) serve(do func(e *engine) error) error {
+	defer e.users.leave()
+	return do(e)
+}
+
+// readBesideClaims is [Store.useBesideClaims] for a read. If that fails because the disk has filled up, it waits briefly for the
 // store to reopen and retries, because a full disk should not prevent reads.
-func (s *Store) read(ctx context.Context, do func(e *engine) error) error {
+func (s *Store) readBesideClaims(ctx context.Context, do func(e *engine) error) error {
 	c := s.now.Load()
-	err := s.readOnce(ctx, do)
+	err := s.useBesideClaims(ctx, do)
 	if err == nil || !errors.Is(err, kv.ErrFull) {
 		return err
 	}
@@ -189,18 +205,9 @@ func (s *Store) read(ctx context.Context, do func(e *engine) error) error {
 			return ctx.Err()
 		}
 		c = s.now.Load()
-		err = s.readOnce(ctx, do)
+		err = s.useBesideClaims(ctx, do)
 	}
 	return err
-}
-
-func (s *Store) readOnce(ctx context.Context, do func(e *engine) error) error {
-	e, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer e.users.leave()
-	return do(e)
 }
 
 // unreadable converts the ErrFull of a failed read to ErrUnavailable.

@@ -18,18 +18,18 @@ func (s summaries) Summary(partition int) (derived.Summary, bool) {
 	if e == nil {
 		return derived.Summary{}, false
 	}
-	held, built := e.sums.Summary(partition)
+	held, built := e.visibleSummary(partition, nil)
 	return held, built && e.trusted() == nil
 }
 
 // Build implements [derived.Summaries].
 func (s summaries) Build(ctx context.Context, partition int) error {
-	return s.store.readOnce(ctx, func(e *engine) error { return e.build(ctx, partition) })
+	return s.store.use(ctx, func(e *engine) error { return e.build(ctx, partition) })
 }
 
 // Verify implements [derived.Summaries].
 func (s summaries) Verify(ctx context.Context, partition int) error {
-	return s.store.readOnce(ctx, func(e *engine) error {
+	return s.store.use(ctx, func(e *engine) error {
 		_, err := e.summarize(ctx, partition, partition+1, nil)
 		return err
 	})
@@ -37,7 +37,7 @@ func (s summaries) Verify(ctx context.Context, partition int) error {
 
 // Expiring implements [derived.Summaries].
 func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []byte, expires int64) bool) error {
-	return s.store.readOnce(ctx, func(e *engine) error {
+	return s.store.useBesideClaims(ctx, func(e *engine) error {
 		before := s.store.incidents.load().lacksExpiries()
 		it, err := e.expired(e.sweep.bound(), until)
 		if err != nil {
@@ -52,7 +52,7 @@ func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []b
 			if err != nil {
 				return e.corrupt(err)
 			}
-			if !visit(key, expires) {
+			if e.claims.find(key) == nil && !visit(key, expires) { // A claim does not expire.
 				break
 			}
 		}
@@ -66,6 +66,20 @@ func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []b
 // stageSummary updates the partition's summary and the index of timed entries for the replacement of old with
 // now. Either may be nil.
 func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
+	key := w.key[entryHeader:]
+	change := summaryChange(key, old, now)
+	w.summarized.Add(partition, change)
+	switch {
+	case change.Timed > 0:
+		return w.batch.Set(timedKey(partition, key), nil, nil)
+	case change.Timed < 0:
+		return w.batch.Delete(timedKey(partition, key), nil)
+	}
+	return nil
+}
+
+// summaryChange returns the change by which now replaces old. Either may be nil.
+func summaryChange(key []byte, old *head, now *kv.Entry) derived.Change {
 	var before, after derived.Head
 	if old != nil {
 		before = derived.Head{Entry: &old.Entry, ValueBytes: old.size, Timed: old.timed}
@@ -73,16 +87,7 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 	if now != nil {
 		after = derived.HeadOf(now, isTimed(now))
 	}
-	key := w.key[entryHeader:]
-	w.summarized.Add(partition, derived.ChangeOf(key, before, after))
-	switch {
-	case after.Timed == before.Timed:
-		return nil
-	case after.Timed:
-		return w.batch.Set(timedKey(partition, key), nil, nil)
-	default:
-		return w.batch.Delete(timedKey(partition, key), nil)
-	}
+	return derived.ChangeOf(key, before, after)
 }
 
 // dropSummary adds the removal of a partition's summary and per-partition indexes to the batch, and marks its

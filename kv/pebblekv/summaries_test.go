@@ -145,7 +145,8 @@ func TestSummariesMatchAScanAfterCrashesAndRollbacks(t *testing.T) {
 			for range 8 {
 				cfg := crashConfig(fs)
 				cfg.noSync = seed%3 == 0
-				s := mustOpen(t, cfg)
+				cfg.pace.claimRound = time.Millisecond
+				s := openWaiting(t, cfg)
 				checkBuiltSummaries(t, s)
 				work := func(random *rand.Rand, steps int) {
 					for range steps {

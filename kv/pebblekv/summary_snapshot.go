@@ -15,12 +15,12 @@ var _ derived.Snapshotter = summaries{}
 
 // Snapshot implements [derived.Snapshotter].
 func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(derived.Snapshot) error) error {
-	return s.store.readOnce(ctx, func(e *engine) error {
-		taken := summarySnapshot{engine: e, summaries: make(map[int]derived.Summary, len(partitions))}
+	return s.store.useBesideClaims(ctx, func(e *engine) error {
+		taken := summarySnapshot{engine: e, summaries: make(map[int]derived.Summary, len(partitions)), claims: map[string]*waitingClaim{}}
 		err := e.sums.PausedContext(ctx, func() {
 			taken.entries = e.db.NewSnapshot()
 			for _, p := range partitions {
-				if held, built := e.sums.Summary(p); built && e.gate.Check(ctx, p) == nil {
+				if held, built := e.visibleSummary(p, taken.claims); built && e.gate.Check(ctx, p) == nil {
 					taken.summaries[p] = held
 				}
 			}
@@ -41,7 +41,8 @@ type summarySnapshot struct {
 	engine    *engine
 	entries   *pebble.Snapshot
 	summaries map[int]derived.Summary
-	key       []byte // a reused buffer for Pebble keys
+	claims    map[string]*waitingClaim // those of the summaries
+	key       []byte                   // a reused buffer for Pebble keys
 }
 
 func (s *summarySnapshot) Summary(partition int) (derived.Summary, bool) {
@@ -53,6 +54,9 @@ func (s *summarySnapshot) Entry(ctx context.Context, key []byte) (kv.Entry, erro
 	e := s.engine
 	if err := cmp.Or(ctx.Err(), e.gate.CheckKey(ctx, key)); err != nil {
 		return kv.Entry{}, err
+	}
+	if c := s.claims[string(key)]; c != nil {
+		return kv.Entry{Key: key, Version: c.Version}, e.trusted()
 	}
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {

@@ -100,11 +100,11 @@ func (s *Store) containDamage(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		var err error
 		if s.hasDamageToContain() {
-			err = s.readOnce(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
+			err = s.useBesideClaims(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
 		}
 		isolation.Report(unlessFull(err))
 		if err == nil && s.incidents.load().Recount {
-			err = s.readOnce(ctx, func(e *engine) error { return s.recount(ctx, e) })
+			err = s.use(ctx, func(e *engine) error { return s.recount(ctx, e) })
 			if errors.Is(err, errNewSuspect) {
 				err = nil
 			}
@@ -146,7 +146,10 @@ func (s *Store) containOnce(ctx context.Context, e *engine) error {
 		}
 		s.cfg.suspects.remove(path)
 	}
-	return errors.Join(failed, s.emptyDamaged(ctx, e))
+	if len(s.incidents.load().tableIncidents()) == 0 {
+		return failed
+	}
+	return errors.Join(failed, e.withoutClaims(ctx, func() error { return s.emptyDamaged(ctx, e) }))
 }
 
 // inspect verifies a table, and opens an incident if the database uses a bad block of it.
@@ -174,14 +177,18 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 	if damaged.empty() || known {
 		return nil
 	}
-	cause := plain(findings.Cause)
+	s.noteDamage(path, plain(findings.Cause), damaged)
+	return nil
+}
+
+// noteDamage opens an incident, and closes its partitions.
+func (s *Store) noteDamage(path, cause string, damaged extent) {
 	s.incidents.note(incident{
 		Incident: damage.Incident{File: path, Cause: cause, Partitions: len(damaged.Closed)},
 		Stage:    stageFound, extent: damaged,
 	})
 	s.cfg.log.Error("a file of the store is damaged; its partitions are unavailable on this node until they are repaired: see thunderdb status",
 		"path", path, "partitions", len(damaged.Closed), "error", cause)
-	return nil
 }
 
 // extentOfRanges returns the parts of the database that overlap ranges within the bounds of the given tables.

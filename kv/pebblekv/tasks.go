@@ -27,14 +27,14 @@ func (s storeTasks) TaskFailures() []task.Failure {
 	return s.cfg.tasks.TaskFailures()
 }
 
-// withEngine calls do with the current engine on behalf of a background task. It returns nil while the store is
+// withEngine is [Store.useBesideClaims] for a background task that looks after the files. It returns nil while the store is
 // being reopened, because the reopening task reports its own failures.
-func (s *Store) withEngine(ctx context.Context, do func(*engine) error) error {
-	if e, err := s.enter(ctx); err == nil {
-		defer e.users.leave()
-		return do(e)
-	}
-	return nil
+func (s *Store) withEngine(ctx context.Context, do func(*engine) error) (err error) {
+	_ = s.useBesideClaims(ctx, func(e *engine) error {
+		err = do(e)
+		return nil
+	})
+	return err
 }
 
 // unlessFull returns nil for a full disk, which is reported with its own remedy, and any other error unchanged.

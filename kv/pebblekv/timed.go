@@ -33,19 +33,26 @@ func timedKey(partition int, key []byte) []byte {
 
 // Timed implements [derived.Summaries].
 func (s summaries) Timed(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
-	return s.store.readOnce(ctx, func(e *engine) error {
-		held, built := e.sums.Summary(partition)
-		if built && held.Timed > 0 {
-			if err := e.visitTimed(ctx, partition, visit); err != nil {
-				return err
-			}
-			built = e.sums.Built(partition) // Damage may have removed the index meanwhile.
-		}
-		if !built {
-			return derived.ErrNotBuilt
-		}
-		return cmp.Or(e.gate.Check(ctx, partition), e.trusted())
+	return s.store.useBesideClaims(ctx, func(e *engine) error {
+		return mergeClaims(e.claims.inRange(partition, nil, nil), visit, func(visit func(*kv.Entry) bool) error {
+			return e.scanTimed(ctx, partition, visit)
+		})
 	})
+}
+
+// scanTimed visits the keys whose entries in Pebble are timed.
+func (e *engine) scanTimed(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
+	held, built := e.sums.Summary(partition)
+	if built && held.Timed > 0 {
+		if err := e.visitTimed(ctx, partition, visit); err != nil {
+			return err
+		}
+		built = e.sums.Built(partition) // Damage may have removed the index meanwhile.
+	}
+	if !built {
+		return derived.ErrNotBuilt
+	}
+	return cmp.Or(e.gate.Check(ctx, partition), e.trusted())
 }
 
 func (e *engine) visitTimed(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {

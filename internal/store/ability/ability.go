@@ -35,3 +35,10 @@ type Dropper interface {
 	// may only learn that a partition has changed. It is safe for concurrent use, and can be repeated after an error.
 	DropPartitions(ctx context.Context, partitions []int) error
 }
+
+// ClaimKeeper is a store that has a cheaper way to keep the claims of transactions, which needs feature.QuickWrites.
+type ClaimKeeper interface {
+	// LetClaimsWait turns that way on for good. Releases without the feature refuse the store from then on. It is safe for
+	// concurrent use, can be repeated after an error, and costs nothing once it has succeeded.
+	LetClaimsWait() error
+}

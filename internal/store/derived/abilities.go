@@ -13,6 +13,7 @@ type Abilities struct {
 	Index     Index
 	Summaries Summaries
 	Dropper   ability.Dropper
+	Claims    ability.ClaimKeeper
 	Stats     diskstats.Source
 	Tasks     task.Source // the store's own background tasks
 }
