@@ -130,6 +130,7 @@ func (c *firstCluster) upgradeAndRollBack() {
 			c.awaitWrites()
 			c.terminate(n)
 			n.program = program
+			n.holdLevel(true)
 			n.start()
 			c.awaitOneCluster()
 		}

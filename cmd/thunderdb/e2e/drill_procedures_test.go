@@ -38,7 +38,7 @@ func procedures() []procedure {
 		{name: "stop the whole cluster", run: (*drill).stopAndStart, incremental: true},
 		{name: "stop a memory cluster", prepare: (*drill).useMemory, run: (*drill).stopMemoryCluster},
 		{name: "move from memory to disk", prepare: (*drill).useMemory, run: (*drill).moveToDisk},
-		{name: "upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeAndRollBack},
+		{name: "upgrade", prepare: (*drill).useLastRelease, run: (*drill).upgrade},
 		{name: "hold the level, upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeWithHold, warning: problemkind.LevelHeld},
 
 		{name: "recover emptied nodes", run: (*drill).recoverEmptied},
@@ -153,12 +153,15 @@ func (d *drill) upgradeWithHold() {
 	for _, m := range d.members {
 		m.set("HOLD_FEATURE_LEVEL", "true")
 	}
-	d.upgradeAndRollBack()
+	d.switchTo(binary, d.members[0].program)
 }
 
-func (d *drill) upgradeAndRollBack() {
+func (d *drill) upgrade() { d.switchTo(binary) }
+
+// switchTo follows the steps of an upgrade for each program in turn.
+func (d *drill) switchTo(programs ...string) {
 	d.open("upgrade.md", "Upgrade")
-	for _, program := range []string{binary, d.members[0].program} {
+	for _, program := range programs {
 		for _, m := range d.members {
 			m.restartAs(program)
 			d.typed("set -a; . /etc/thunderdb/thunderdb.env; set +a")

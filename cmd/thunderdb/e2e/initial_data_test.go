@@ -129,11 +129,12 @@ func TestInterruptedLoadOfInitialDataContinues(t *testing.T) {
 }
 
 // startWithInitialData starts a cluster in which all nodes have the same file, and changes two of its keys.
-func startWithInitialData(t *testing.T) []*node {
+func startWithInitialData(t *testing.T, program string) []*node {
 	nodes := newNodes(t, 3)
 	file := filepath.Join(t.TempDir(), "data.txt")
 	writeInitialData(t, file, "changed file\ndeleted file\n")
 	for i, n := range nodes {
+		n.program = program
 		n.args = append(append(n.args, "--data", file), onDisk(t.TempDir())...)
 		if i > 0 {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
@@ -164,7 +165,11 @@ func rollWithoutLoading(t *testing.T, nodes []*node, program string) {
 func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 	t.Parallel()
 	last := lastRelease(t).program(t)
-	nodes := startWithInitialData(t)
+	nodes := startWithInitialData(t, last)
+	for _, n := range nodes {
+		n.holdLevel(true)
+	}
+	rollWithoutLoading(t, nodes, binary)
 	rollWithoutLoading(t, nodes, last)
 	rollWithoutLoading(t, nodes, binary)
 	awaitStatusText(t, nodes[0], "--data", false)
@@ -173,15 +178,18 @@ func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 func TestInitialDataIsLoadedBesideTheLastRelease(t *testing.T) {
 	t.Parallel()
 	last := lastRelease(t).program(t)
-	for name, programs := range map[string][2]string{"by this version": {last, binary}, "by the last release": {binary, last}} {
+	for name, loader := range map[string]string{"by this version": binary, "by the last release": last} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := newNodes(t, 2)
-			nodes[1].args = append(nodes[1].args, "--join", nodes[0].ip+":7946")
-			writeInitialData(t, nodes[1].giveInitialData(t), "twice 1\ntwice 2\n")
-			for i, n := range nodes {
-				n.program = programs[i]
+			nodes := newNodes(t, 3)
+			writeInitialData(t, nodes[2].giveInitialData(t), "twice 1\ntwice 2\n")
+			for i, program := range []string{last, binary, loader} { // This version would bootstrap a cluster at its own level.
+				n := nodes[i]
+				n.program = program
 				n.args = append(n.args, onDisk(t.TempDir())...)
+				if i > 0 {
+					n.args = append(n.args, "--join", nodes[0].ip+":7946")
+				}
 				n.start()
 			}
 			awaitPairs(t, nodes[0], "twice=2")

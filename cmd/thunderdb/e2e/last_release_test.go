@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // release is the version number of a release, such as 0.13.0.
@@ -33,6 +35,9 @@ func lastRelease(t *testing.T) release {
 	return all[len(all)-1]
 }
 
+// nextRelease returns the release that the build under test will become.
+func nextRelease() release { return release(strings.TrimSuffix(feature.CurrentRelease, "-dev")) }
+
 func (r release) atLeast(other release) bool {
 	return slices.Compare(r.numbers(), other.numbers()) >= 0
 }
@@ -46,6 +51,9 @@ func (r release) numbers() []int {
 // program returns the path of the release's binary, which comes from the cache or is built from the git history.
 func (r release) program(t *testing.T) string {
 	t.Helper()
+	if r == nextRelease() {
+		return binary
+	}
 	commit := outputOf(t, "../../../.ci/releases", string(r))
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
 		lack(t, "release %s is not in the git history; run git fetch --unshallow", r)

@@ -19,6 +19,7 @@ func TestChangeIndexSurvivesUpgradesAndRollbacks(t *testing.T) {
 	t.Parallel()
 	const keys = 60
 	n := startLastRelease(t, 1)[0]
+	n.holdLevel(true)
 	var rounds []time.Time
 	for _, program := range []string{binary, n.program, binary} {
 		for range 3 {
@@ -76,6 +77,7 @@ func TestListingsAndSummariesStayExactThroughUpgradesAndRollbacks(t *testing.T) 
 	random := rand.New(rand.NewPCG(1, 2))
 	earlier := lastRelease(t).program(t)
 	o := stoppedOnlyCopy(t, earlier)
+	o.holdLevel(true)
 	exists := map[string]bool{}
 	restartAndCheck := func() {
 		o.start()
@@ -122,6 +124,7 @@ func TestBackupChainSurvivesUpgradesAndRollbacks(t *testing.T) {
 	}
 	target := t.TempDir()
 	n.runOwn("backup", target)
+	n.holdLevel(true)
 	for _, program := range []string{binary, n.program} {
 		n.restartAs(program)
 		awaitReady(t, n)

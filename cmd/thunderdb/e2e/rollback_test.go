@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,8 +15,9 @@ type rollback struct {
 	// crash kills all nodes at once at each change of version. Otherwise they restart one at a time.
 	crash bool
 
-	rounds int // It counts the calls of write.
-	orders *orders
+	rounds    int // It counts the calls of write.
+	orders    *orders
+	pipelines *pipelines
 }
 
 func TestHeldUpgradeOfOneNodeRollsBackAfterACrash(t *testing.T) {
@@ -50,13 +52,14 @@ func TestLastReleaseOpensTheStoresOfThisBuild(t *testing.T) {
 
 // holdLevel sets the variable for the node's later starts, whichever release it runs.
 func (n *node) holdLevel(hold bool) {
-	n.inside = []string{"env", fmt.Sprint("THUNDERDB_HOLD_FEATURE_LEVEL=", hold)}
+	n.env = append(slices.Clip(n.env), fmt.Sprint("THUNDERDB_HOLD_FEATURE_LEVEL=", hold)) // The last value counts.
 }
 
 func (r *rollback) run() {
 	first := r.nodes[0]
 	earlier := first.program
 	r.orders = startOrders(r.t, r.nodes)
+	r.pipelines = startPipelines(r.t, r.nodes)
 	r.orders.more()
 	r.write()
 
@@ -71,8 +74,12 @@ func (r *rollback) run() {
 	r.checkHeld()
 
 	r.switchTo(binary, false)
+	if r.crash {
+		r.switchTo(binary, false) // Claims are waiting in the stores now.
+	}
 	checkData(r.t, first, reads)
 	r.orders.check(first)
+	r.pipelines.check(first)
 	if out, errs, code := first.try("status", "--wait", "--timeout", "3m"); code != 0 || strings.Contains(out, "is held") || strings.Contains(out, "damage") {
 		r.t.Errorf("after the hold, status exits with %d:\n%s%s", code, out, errs)
 	}
@@ -103,6 +110,7 @@ func (r *rollback) switchTo(program string, hold bool) {
 		}
 	}
 	r.orders.more() // This shows that the executors run.
+	r.pipelines.more()
 	checkMarked(r.t, r.nodes[0], markedKeys, fmt.Sprint(r.rounds, "-"))
 	r.write()
 }

@@ -33,7 +33,7 @@ func TestOpensAMajorityOfTheStoresOfEachRelease(t *testing.T) {
 		}
 		startMajority(s.t, nodes[1:])
 		if s.needsConversion() {
-			nodes[2].awaitLevel()
+			nodes[2].awaitConversion()
 		}
 		s.checkContents(nodes[2], "v")
 		s.change(nodes[1], "majority")

@@ -48,6 +48,7 @@ func sampleKinds() []sampleKind {
 		{name: "loading", first: "0.14.0", write: writeUnfinishedFirstLoad},
 		{name: "default-dir", first: "0.14.0", write: writeDefaultDirectory},
 		{name: "damaged-backup", first: "0.14.0", write: writeDamagedBackup},
+		{name: "waiting-claims", first: "0.15.0", write: writeWaitingClaims},
 	}
 }
 
@@ -127,8 +128,9 @@ func forEachSample(t *testing.T, check func(*sample), kinds ...string) {
 	for _, name := range kinds {
 		all := sampleKinds()
 		kind := all[slices.IndexFunc(all, func(k sampleKind) bool { return k.name == name })]
-		for _, r := range allReleases(t) {
-			if !kind.existsIn(r) {
+		for _, r := range append(allReleases(t), nextRelease()) {
+			isAwaited := r == nextRelease() && r != kind.first // Only the sample of a new format precedes its release.
+			if !kind.existsIn(r) || isAwaited {
 				continue
 			}
 			t.Run(string(r)+"/"+name, func(t *testing.T) {
@@ -226,7 +228,7 @@ func (s *sample) startAll(nodes []*node) {
 	awaitMembers(s.t, nodes, len(nodes))
 	for _, n := range nodes {
 		if s.needsConversion() {
-			n.awaitLevel()
+			n.awaitConversion()
 		}
 		awaitReady(s.t, n)
 	}

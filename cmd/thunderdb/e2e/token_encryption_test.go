@@ -147,6 +147,7 @@ func TestTokenEncryptsThroughUpgradeRollbackAndRotation(t *testing.T) {
 		n.writeTokens(token)
 		n.args = append(n.args, "--token", "@"+n.tokenFile())
 		n.program = earlier
+		n.holdLevel(true)
 		n.start()
 	}
 	useToken := func() {

@@ -31,6 +31,12 @@ func (n *node) awaitLevel() {
 	n.awaitLogged(fmt.Sprint("feature level enabled: level=", feature.Supported))
 }
 
+// awaitConversion waits until the node has converted the data of a release below feature.Floor.
+func (n *node) awaitConversion() {
+	n.t.Helper()
+	n.awaitLogged("feature level enabled")
+}
+
 func (n *node) awaitStatusSays(texts ...string) {
 	n.t.Helper()
 	await(n.t, time.Minute, func() error {
@@ -61,7 +67,7 @@ func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 	}
 }
 
-// upgradeUnderLoad upgrades one node and rolls it back, upgrades all, and rolls one back again.
+// upgradeUnderLoad upgrades one node and rolls it back. It upgrades all with a hold, rolls one back again, and ends the hold.
 func upgradeUnderLoad(t *testing.T, nodes []*node) {
 	earlier := nodes[0].program
 	collections := writeCollections(t, nodes[0], lastRelease(t))
@@ -69,6 +75,7 @@ func upgradeUnderLoad(t *testing.T, nodes []*node) {
 	awaitSeveralExecutors(t, nodes)
 	writeMarked(t, nodes[0], markedKeys, "0-")
 	load := startTraffic(t, seeded(t), true, nodes...)
+	pipelined := startPipelines(t, nodes)
 	counted, counters := 0, []string{ownedBy(t, nodes[0], "n1"), ownedBy(t, nodes[0], "n2"), ownedBy(t, nodes[0], "n3")}
 	roll := func(n *node, program string) {
 		n.restartAs(program)
@@ -77,6 +84,7 @@ func upgradeUnderLoad(t *testing.T, nodes []*node) {
 		awaitSentinelsAgree(t, nodes)
 		load.more(100)
 		queues.more()
+		pipelined.more()
 		for _, through := range nodes { // read-modify-write between any two versions
 			checkMarked(t, through, markedKeys, fmt.Sprint(counted, "-"))
 			counted++
@@ -92,6 +100,13 @@ func upgradeUnderLoad(t *testing.T, nodes []*node) {
 	nodes[0].awaitStatusSays("OK")
 	roll(nodes[0], earlier)
 	for _, n := range nodes {
+		n.holdLevel(true)
+		roll(n, binary)
+	}
+	nodes[0].awaitStatusSays(fmt.Sprint("the feature level is held at ", feature.Floor))
+	roll(nodes[2], earlier)
+	for _, n := range []*node{nodes[2], nodes[0], nodes[1]} {
+		n.holdLevel(false)
 		roll(n, binary)
 	}
 	for _, n := range nodes {
@@ -102,7 +117,7 @@ func upgradeUnderLoad(t *testing.T, nodes []*node) {
 	for range 5 { // about three seconds
 		queues.more()
 	}
-	roll(nodes[2], earlier)
+	pipelined.check(nodes[2])
 	load.check(nodes...)
 	checkMarked(t, nodes[0], markedKeys, fmt.Sprint(counted, "-"))
 	queues.check(nodes[0])
