@@ -1,12 +1,16 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
@@ -111,6 +115,39 @@ func negotiator(t *testing.T, others ...membership.Node) *Negotiator {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// failingKeeper is a store that fails its first call.
+type failingKeeper struct{ calls int }
+
+func (k *failingKeeper) LetClaimsWait() error {
+	k.calls++
+	if k.calls == 1 {
+		return errors.New("the disk is full")
+	}
+	return nil
+}
+
+func TestClaimsWaitOnlyOnceTheirLevelIsEnabled(t *testing.T) {
+	t.Parallel()
+	for _, enabled := range []feature.Level{feature.QuickWrites - 1, feature.QuickWrites} {
+		synctest.Test(t, func(t *testing.T) {
+			store := new(failingKeeper)
+			cfg := NegotiatorConfig{Pool: fixedPool{}, State: func() *topology.State { return nil }, Claims: store, Logger: hclog.NewNullLogger()}
+			n, err := NewNegotiator(cfg, levels(feature.Supported, feature.QuickWrites, enabled))
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := n.Run(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if succeeded := store.calls > 1; succeeded != (enabled == feature.QuickWrites) {
+				t.Errorf("at level %d, the store was called %d times", enabled, store.calls)
+			}
+		})
+	}
 }
 
 func TestDisabledFeatureNamesTheMembersToUpgrade(t *testing.T) {
