@@ -51,16 +51,13 @@ func (k claimKeeper) LetClaimsWait() error {
 // maxWaitingBytes limits the memory of the waiting claims, which is taken from the cache.
 func (e *engine) maxWaitingBytes() int64 { return min(e.cache/4, 2*e.memTable) }
 
-// mayWait reports whether an entry of a partition is a claim that is worth keeping in memory.
-func (w *work) mayWait(partition int, e *kv.Entry) bool {
-	if !claim.Is(e) || e.Expires != 0 || len(e.Value) > maxWaitingValue {
-		return false
-	}
-	if w.format.Load() < claimsFormat || w.gate.IsClosed(partition) {
+// mayWait reports whether an entry is a claim that is worth keeping in memory.
+func (e *engine) mayWait(entry *kv.Entry) bool {
+	if !claim.Is(entry) || entry.Expires != 0 || len(entry.Value) > maxWaitingValue {
 		return false
 	}
 	// Settling cannot be refused, so the disk must have space for all claims above its reserve.
-	return w.room.spare.Load() >= written*w.maxWaitingBytes()
+	return e.format.Load() >= claimsFormat && e.room.spare.Load() >= written*e.maxWaitingBytes()
 }
 
 // stageApplied is [work.stage] for Apply. waiting is the key's waiting claim or nil, and stored is its entry in Pebble or nil.
@@ -71,7 +68,7 @@ func (w *work) stageApplied(partition int, waiting *waitingClaim, stored *head, 
 		w.notify(partition, &waiting.head, now)
 		w.claimed.removed = append(w.claimed.removed, waiting)
 	}
-	if !w.mayWait(partition, now) || !w.claims.admit(&w.claimed, memoryOf(now), w.maxWaitingBytes()) {
+	if !w.mayWait(now) || !w.claims.admit(&w.claimed, memoryOf(now), w.maxWaitingBytes()) {
 		return w.stageStored(partition, stored, now)
 	}
 	if waiting == nil && stored == nil {

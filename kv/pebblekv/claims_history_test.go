@@ -327,6 +327,10 @@ func (h *claimHistory) compareLookups() {
 		})
 	}
 	h.both(func(s *Store) (any, error) { return listByKeyIndex(h.t, indexes{s}, kv.Range{}) })
+	h.both(func(s *Store) (any, error) {
+		defer s.now.Load().engine.lockAll()() // A listing does not wait for writers.
+		return listByKeyIndex(h.t, indexes{s}, kv.Range{})
+	})
 }
 
 func (h *claimHistory) compareTotals() {

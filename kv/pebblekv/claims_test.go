@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
@@ -125,12 +126,15 @@ func TestClaimsWaitOnlyInAFormatThatEarlierReleasesRefuse(t *testing.T) {
 
 	s = mustOpen(t, d.cfg)
 	defer s.Close()
-	s.incidents.noteRecount() // A repair writes FORMAT when it starts and ends.
-	must(t, s.incidents.update(func(*history) {}))
-	must(t, s.incidents.update(func(h *history) { h.Recount = false }))
 	must(t, put(s, claimOf(wideEntry(1, 10))))
-	if text := string(d.read(t, d.cfg.path(formatName))); len(waitingKeys(s)) != 1 || text != "ThunderDB disk store\nformat 2\npartitions 5\n" {
-		t.Errorf("the claims of %q wait, and FORMAT is %q", waitingKeys(s), text)
+	if keys := waitingKeys(s); len(keys) != 1 {
+		t.Errorf("after a restart, the claims of %q wait", keys)
+	}
+	must(t, s.incidents.update(func(h *history) { h.Recount = true })) // A repair writes FORMAT when it starts and ends.
+	sleep.Wake(s.cfg.suspects.added)
+	awaitContained(t, s)
+	if text := string(d.read(t, d.cfg.path(formatName))); text != "ThunderDB disk store\nformat 2\npartitions 5\n" {
+		t.Errorf("after a repair, FORMAT is %q", text)
 	}
 }
 
@@ -332,6 +336,32 @@ func TestReplayRevivesNoClaimOfAPurgedKey(t *testing.T) {
 	checkHolds(t, s, kept[:])
 }
 
+func TestReplayRevivesNoClaimOfADroppedPartition(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewCrashableMem()
+	s := openWaiting(t, crashConfig(fs))
+	large := wideEntry(100, minDropBytes)
+	dropped := kv.Partition(large.Key, s.cfg.partitions)
+	claims := someClaims(30)
+	must(t, s.Apply(t.Context(), append([]kv.Entry{large}, claims...), nil))
+	must(t, dropper{s}.DropPartitions(t.Context(), []int{dropped}))
+	s = mustOpen(t, afterPowerCut(t, s, fs))
+	defer s.Close()
+	checkHolds(t, s, slices.DeleteFunc(claims, func(e kv.Entry) bool { return kv.Partition(e.Key, s.cfg.partitions) == dropped }))
+}
+
+// A rebuild of the key index would miss a claim that still waited.
+func TestOpenSettlesTheClaimsOfACrash(t *testing.T) {
+	t.Parallel()
+	cfg, claims, _, _ := crashedWithClaims(t)
+	s := mustOpen(t, cfg)
+	defer s.Close()
+	if records := countRecords(t, s.now.Load().engine, claimSpan); records > 0 {
+		t.Errorf("%d records are left", records)
+	}
+	checkHolds(t, s, claims)
+}
+
 func TestBatchThatFailsBeforeItsCommitLeavesTheClaims(t *testing.T) {
 	t.Parallel()
 	s := openWaiting(t, crashConfig(vfs.NewMem()))
@@ -408,44 +438,48 @@ func TestSnapshotsAgreeWithTheirEntriesBesideClaims(t *testing.T) {
 	}
 }
 
-// The scan has passed entries that do not match, and the claim among them, when the disk fills up.
+// watchedContext calls a function whenever it is checked.
+type watchedContext struct {
+	context.Context
+	checked func()
+}
+
+func (c watchedContext) Err() error {
+	c.checked()
+	return c.Context.Err()
+}
+
+// The scan may have passed entries that do not match, and the claim among them, when the disk fills up.
 func TestScanOfChangesKeepsItsClaimsWhenTheStoreReopens(t *testing.T) {
 	t.Parallel()
-	cfg := crashConfig(vfs.NewMem())
-	cfg.partitions = 1
-	cfg.pace.readPatience = time.Minute
-	s := openWaiting(t, cfg)
-	defer s.Close()
-	now := kv.Reading(time.Now().UnixMilli())
-	entries := entriesOf(3*lookupsPerWalk, func(i int) kv.Entry {
-		return kv.Entry{Key: fmt.Appendf(nil, "%03d", i), Version: kv.Version{Time: now}}
-	})
-	for i := 0; i < len(entries); i += 2 {
-		entries[i].Version.Time = now - 2 // These have change records, but do not match.
-	}
-	must(t, s.Apply(t.Context(), entries, nil))
-	last := claimOf(kv.Entry{Key: []byte("001+"), Version: kv.Version{Time: now}})
-	must(t, put(s, last))
-	var got []string
-	must(t, indexes{s}.ScanSince(t.Context(), 0, nil, nil, now, func(e *kv.Entry) bool {
-		got = append(got, string(e.Key))
-		return true
-	}))
-	want := got
-	for failAt := range 6 {
-		got = nil
-		must(t, indexes{s}.ScanSince(t.Context(), 0, nil, nil, now, func(e *kv.Entry) bool {
-			if len(got) == failAt {
+	for failAt := range 4 {
+		cfg := crashConfig(vfs.NewMem())
+		cfg.partitions = 1
+		cfg.pace.readPatience = time.Minute
+		s := openWaiting(t, cfg)
+		defer s.Close()
+		now := kv.Reading(time.Now().UnixMilli()) + 2
+		entries := entriesOf(3*lookupsPerWalk, func(i int) kv.Entry { // These have change records, but are too old.
+			return kv.Entry{Key: fmt.Appendf(nil, "%03d", i), Value: make([]byte, 1000), Version: kv.Version{Time: now - 1}}
+		})
+		entries[1] = claimOf(entries[1])
+		entries[90].Version.Time = now
+		must(t, s.Apply(t.Context(), entries, nil))
+		checks := 0
+		ctx := watchedContext{Context: t.Context(), checked: func() {
+			if checks == failAt {
 				s.now.Load().engine.disk.fail(&fault{op: "write", path: "log", err: &os.PathError{Err: syscall.ENOSPC}})
 			}
+			checks++
+		}}
+		var got []string
+		must(t, indexes{s}.ScanSince(ctx, 0, nil, nil, now, func(e *kv.Entry) bool {
 			got = append(got, string(e.Key))
 			return true
 		}))
-		if !slices.Equal(got, want) || !slices.Contains(got, string(last.Key)) {
-			t.Fatalf("after a failure at visit %d, the scan finds %q, want %q", failAt, got, want)
+		if want := []string{"001", "090"}; !slices.Equal(got, want) {
+			t.Errorf("after a failure at check %d, the scan finds %q, want %q", failAt, got, want)
 		}
-		last.Version.Time++
-		must(t, put(s, last))
 	}
 }
 
