@@ -122,15 +122,11 @@ func (e *engine) awaitSettling(ctx context.Context) error {
 func (e *engine) keepSettlingClaims() {
 	settling := task.New(e.stopping, e.log, task.Spec{Name: "storing of claims"})
 	e.runUpkeep(settling, e.claims.recorded, func(ctx context.Context) error {
-		for e.claims.hasRecords() && sleep.For(ctx, e.pace.claimRound) {
-			if e.writable() != nil { // The cause is reported elsewhere.
-				continue
-			}
-			if err := e.settleOldClaims(); err != nil {
-				return err
-			}
+		if !e.claims.hasRecords() || !sleep.For(ctx, e.pace.claimRound) {
+			return nil
 		}
-		return nil
+		defer sleep.Wake(e.claims.recorded) // The next round finds out whether records are left.
+		return e.settleOldClaims()
 	})
 }
 
