@@ -171,7 +171,8 @@ func (d *drill) sh(command string) string {
 // localized uses the drill's backup target, confirms a restore, and limits a wait.
 func (d *drill) localized(command string) string {
 	return strings.NewReplacer(
-		"/mnt/backups", d.backups, "thunderdb restore", "thunderdb restore --yes", "status --wait", "status --wait --timeout 3m",
+		"/mnt/backups", d.backups, "thunderdb restore", "thunderdb restore --yes",
+		"status --wait --timeout 10m", "status --wait --timeout 3m", "status --wait", "status --wait --timeout 3m",
 	).Replace(command)
 }
 
