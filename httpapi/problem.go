@@ -31,7 +31,7 @@ func (f failure) classify() (code client.Code, unknown bool) {
 // is unknown, it also returns the time until which the write may still start.
 func (f failure) describe() (text string, until time.Time) {
 	if _, unknown := f.classify(); unknown {
-		return shorten.Error(f) + "; it may or may not have been stored", f.until
+		return errclass.UnknownOutcome(shorten.Error(f)) + "; it may or may not have been stored", f.until
 	}
 	return shorten.Error(f), time.Time{}
 }
@@ -108,6 +108,7 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 		p.Key, p.KeyB64 = textOrBytes(f.key)
 	}
 	if unknown {
+		p.Detail = errclass.UnknownOutcome(p.Detail)
 		p.Applied = "unknown"
 		p.Until = f.until
 	}

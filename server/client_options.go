@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
+	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -104,7 +105,7 @@ func checkReadCondition(c *kv.Condition, e *kv.Entry) error {
 // matches client.ErrUnclear if a write may have been applied. acked is true if a replica acknowledged the write.
 func clientError(ctx context.Context, err error, write, acked bool) error {
 	means, unclear := httpapi.Meaning(err, acked)
-	err = fault{err, means}
+	err = fault{error: err, means: means, unclear: write && unclear}
 	if end := ctx.Err(); end != nil {
 		err = fmt.Errorf("%w: %w", end, err)
 	}
@@ -117,8 +118,15 @@ func clientError(ctx context.Context, err error, write, acked bool) error {
 // fault has the text of a node's error, but unwraps to the corresponding sentinel of package client.
 type fault struct {
 	error
-	means error
+	means   error
+	unclear bool // The write may have been applied.
 }
 
-func (f fault) Error() string { return shorten.Error(f.error) }
+func (f fault) Error() string {
+	if f.unclear {
+		return errclass.UnknownOutcome(shorten.Error(f.error))
+	}
+	return shorten.Error(f.error)
+}
+
 func (f fault) Unwrap() error { return f.means }

@@ -117,7 +117,7 @@ func Failure(ops []kv.Op, replies []node.Reply) (err error) {
 		case r.Err == kv.ErrNotFound: //nolint:errorlint // fast path; Rejection handles wrapped ones
 		case MayHaveWritten(&ops[i], r):
 			// Not NOREPLICAS: in Redis that means "not executed", so clients retry it.
-			return resp.Error("UNCERTAIN the write may or may not have been applied: " + r.Err.Error())
+			return uncertain("the write may or may not have been applied", r.Err.Error())
 		case err == nil:
 			err = Rejection(r.Err)
 		}
@@ -142,5 +142,10 @@ func Partial(err error) error {
 
 func partlyApplied(err error) error {
 	_, cause, _ := strings.Cut(err.Error(), " ")
-	return resp.Error("UNCERTAIN the command may have changed only some of its keys: " + cause)
+	return uncertain("the command may have changed only some of its keys", cause)
+}
+
+// uncertain makes every reply with the code UNCERTAIN.
+func uncertain(what, cause string) error {
+	return resp.Error("UNCERTAIN " + what + ": " + errclass.UnknownOutcome(cause))
 }
