@@ -26,7 +26,7 @@ var (
 		"slower than its peers", "is overloaded", "has not joined a cluster yet", "waiting for the store to open",
 		"cannot reach the peer ports", "no longer the transaction executor", starved,
 		// Too few members are left.
-		"no failure will be tolerated", "stay in the journal",
+		"no failure will be tolerated", "stay in the journal", "stay claimed until",
 	}, "|"))
 	// falseWarning matches the kinds of status problem that neither load nor the machine can explain.
 	falseWarning      = regexp.MustCompile(`^(store_moved|other_cluster|wrong_seed|token_mismatch|old_copy|data_loss|force_removed)$`)

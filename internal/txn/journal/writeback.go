@@ -29,6 +29,8 @@ const (
 type WriteBack struct {
 	scope   scope
 	through uint64
+	// hasCommits is unset if the journal has nothing to write back, so that the writes only release claims.
+	hasCommits bool
 	// planned is the time of the plan, in Unix milliseconds.
 	planned int64
 	// logged and grown are the counts of the journal and of the space estimate at that time.
@@ -79,6 +81,7 @@ func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack 
 		logged:  w.cfg.Journal.Logged,
 		grown:   w.cfg.Space.Grown,
 	}
+	wb.hasCommits = w.cfg.Journal.LastWrite > w.cfg.Journal.KeysThrough || c.DirtyBytes > 0
 	if withPages || c.DirtyBytes == 0 {
 		wb.scope = checkpoint
 	}
@@ -118,7 +121,7 @@ func (w *Writer) planLeavingTrees() *WriteBack {
 			trees[p.Tree()] = true
 		}
 	}
-	wb := &WriteBack{scope: leavingTrees}
+	wb := &WriteBack{scope: leavingTrees, hasCommits: true}
 	w.addPages(wb, func(p *cache.Page) bool { return trees[p.Tree()] })
 	return wb
 }
@@ -164,8 +167,16 @@ func (wb *WriteBack) run(ctx context.Context, store *storage.Store) {
 	}
 	if err != nil {
 		wb.skipUpTo(len(wb.ops), err)
-		wb.err = fmt.Errorf("%w: %w", format.ErrWriteBack, err)
+		wb.err = wb.failure(err)
 	}
+}
+
+// failure returns the write-back's error for that of a write.
+func (wb *WriteBack) failure(err error) error {
+	if wb.hasCommits {
+		return fmt.Errorf("%w: %w", format.ErrWriteBack, err)
+	}
+	return fmt.Errorf("release the keys that transactions have claimed: %w", err)
 }
 
 // writeUpTo performs the remaining operations before an index, and returns the first error.
