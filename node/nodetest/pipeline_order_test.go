@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 )
@@ -272,6 +273,28 @@ func TestPipelineThatMayHaveCommittedDoesNotRunAgain(t *testing.T) {
 		c.Pass(gossipNotices)
 		c.expectEach("1", through, onEach(keys, "GET"))
 	})
+}
+
+func TestPipelineDoesNotWaitForItsTimeoutAfterItsJournalHasFailed(t *testing.T) {
+	t.Parallel()
+	for name, send := range map[string]func(conn *redisConn, commands [][]string) string{
+		"plain": func(conn *redisConn, commands [][]string) string { return conn.pipeline(commands...)[0] },
+		"MULTI": func(conn *redisConn, commands [][]string) string { return conn.multi(commands...) },
+	} {
+		txnRounds(t, name, Options{Replicas: 1, Timeout: skew.Timeout}, func(t *testing.T, c *txnCluster) {
+			victims := c.majorityOf(format.HeadKey(0))
+			conn := c.dial(namesExcept(three, victims)[0])
+			defer conn.close()
+			c.trap.arm(txn.StepReply, 0, c.Pause)
+			began := time.Now()
+			result := c.start(func() string { return send(conn, onEach(c.survivingKeys("k", 32, victims), "SET", "v")) })
+			c.Kill(c.awaitVictim())
+			reply := <-result
+			if took := time.Since(began); took > gossipNotices || !hasCode(reply, "UNCERTAIN") || strings.Contains(reply, "nothing was") {
+				t.Errorf("after %v, the pipeline returns %s", took, reply)
+			}
+		})
+	}
 }
 
 // A client repeats a pipeline after its executor has failed. Only the journal could release the claims on its keys.

@@ -19,6 +19,8 @@ import (
 //  2. A call takes a detour only if it cannot have committed. Package txnmodel/journals checks this rule.
 //  3. The substitute is the lowest home that is available, so that nodes agree on it.
 //  4. Once gossip confirms that the journal is down, a call without a detour fails, if rule 2 allows that.
+//  5. A call that may have committed fails instead, with an unknown outcome, once frames have failed for stalledAfter.
+//     Only its own journal could tell that outcome.
 //
 // In a total outage no detour can help, and frames would be sent until their calls time out. A call that times out
 // during a frame has an unknown outcome. So new calls are refused before they are queued; see [Origin.checkQuorum].
@@ -65,7 +67,25 @@ func (o *Origin) diagnose(ctx context.Context) {
 	defer o.client.mu.Unlock()
 	o.down.Store(view)
 	o.queue = slices.DeleteFunc(o.queue, o.detour)
+	if view != nil && o.route.stalled() {
+		o.queue = slices.DeleteFunc(o.queue, o.giveUp)
+	}
 }
+
+// stalled reports whether frames have been failing for stalledAfter.
+func (r *route) stalled() bool { return time.Since(r.failingSince) > timelimit.Of(stalledAfter) }
+
+// giveUp applies rule 5, and reports whether the call has ended. The caller holds the mutex.
+func (o *Origin) giveUp(c *Call) (ended bool) {
+	waits := o.waitsForJournal(c) || c.detour == SubstituteOrWait
+	if waits || !c.mayHaveCommitted() || o.calls[c.request.ID] != c {
+		return false
+	}
+	o.fail(c, format.ErrNoQuorum)
+	return true
+}
+
+func (c *Call) mayHaveCommitted() bool { return c.sends > 0 && !c.readOnly }
 
 // findOutage returns the outage that keeps the journal down, or nil.
 func (o *Origin) findOutage(ctx context.Context) *storage.OutageView {
@@ -73,7 +93,7 @@ func (o *Origin) findOutage(ctx context.Context) *storage.OutageView {
 	if needed := outages.MinFailures(); needed == 0 || o.route.failures < needed {
 		return nil
 	}
-	stalled := time.Since(o.route.failingSince) > timelimit.Of(stalledAfter)
+	stalled := o.route.stalled()
 	if !stalled && o.readStartKeys(ctx) == nil { // Waiting for a probe would delay an ordinary takeover.
 		return nil
 	}
@@ -108,8 +128,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 	if view == nil || o.waitsForJournal(c) {
 		return false
 	}
-	mayHaveCommitted := c.sends > 0 && !c.readOnly
-	if mayHaveCommitted || o.calls[c.request.ID] != c {
+	if c.mayHaveCommitted() || o.calls[c.request.ID] != c {
 		return false
 	}
 	var next *Origin
