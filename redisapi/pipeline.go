@@ -202,7 +202,10 @@ func (c *conn) performBatch() {
 	case b.class.route == service.AllKeys:
 		next = c.startAtomic()
 	case len(b.ops) > 1 && b.key == nil && !b.perKey && c.session.Order != service.WithinKey:
-		next = c.startOrdered().next
+		ordered := c.startOrdered()
+		next = ordered.next
+		c.session.Admission.Replan = ordered.renewExpiries
+		defer func() { c.session.Admission.Replan = nil }()
 	}
 	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {

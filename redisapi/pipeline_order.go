@@ -54,17 +54,17 @@ func (c *conn) startOrdered() *orderedBatch {
 }
 
 // next returns the results of the next call, which has one operation, or none if it was rejected.
-func (b *orderedBatch) next(ops int) ([]kv.Op, []node.Reply) {
+func (b *orderedBatch) next(ops int) (done []kv.Op, replies []node.Reply) {
 	started := len(b.ops) < len(b.c.batch.ops)
 	if ops > 0 && started && b.results.Exhausted() {
 		b.betweenTurns()
 	}
+	if ops > 0 {
+		done, replies = b.results.Next()
+	}
 	b.calls = b.calls[1:]
 	b.ops = b.ops[ops:]
-	if ops == 0 {
-		return nil, nil
-	}
-	return b.results.Next()
+	return done, replies
 }
 
 // betweenTurns does what the connection does between two batches.

@@ -17,6 +17,8 @@ import (
 // A request can only be refused before its first call. For a session with a Limit, that call decides. A Redis
 // connection asks with TryTurn and AwaitTurn before it plans its first command, and its calls are never refused.
 // If its client leaves, a request can be dropped until it has written something.
+//
+// A wide call to an executor gives up that turn, and waits for one by its weight.
 
 // defaultQueue is the capacity of a gate that the node does not supply.
 const defaultQueue = 1 << 16
@@ -25,6 +27,8 @@ const defaultQueue = 1 << 16
 type Admission struct {
 	// RepliesOff, unless it is nil, reports whether the client has asked for no reply to its current command.
 	RepliesOff func() bool
+	// Replan, unless it is nil, is called when operations have waited for an executor, and may renew their expiries.
+	Replan func()
 
 	session *Session
 	// ticket is for the current call, or for the next one after TryTurn or AwaitTurn.
@@ -59,13 +63,18 @@ func (a *Admission) TryTurn(kind overload.Kind) bool {
 func (a *Admission) AwaitTurn(req overload.Request) (paused bool, err error) {
 	conn := a.session.room.Conn
 	req.NewConnection = conn.Age(time.Now()) < time.Second
-	req.MustRun = a.session.Unrepeatable || a.RepliesOff != nil && a.RepliesOff()
+	req.MustRun = a.mustRun()
 	req.Client = func() socket.State { return socket.Of(conn.Conn) }
 	a.ticket, err = a.session.Gate.Wait(a.session.ctx, req)
 	if errors.Is(err, overload.ErrAbandoned) {
 		a.dropped = true
 	}
 	return a.ticket.Paused, err
+}
+
+// mustRun reports whether the current call runs even if its client leaves.
+func (a *Admission) mustRun() bool {
+	return a.session.Unrepeatable || (a.RepliesOff != nil && a.RepliesOff())
 }
 
 // Dropped reports whether the gate has dropped a call because the client had left. No later command may run then.
@@ -76,30 +85,66 @@ func (a *Admission) EndTurn() { a.ticket.Release(false) }
 
 // admit waits until the session may call the node. If it returns nil, endCall must follow.
 func (a *Admission) admit(kind overload.Kind) error {
-	if a.refusal != nil || a.session.room.Conn == nil {
+	if a.bypasses() {
 		return a.refusal
 	}
 	if a.session.trace != nil && a.session.trace.script {
 		kind = overload.Script
 	}
-	switch {
-	case a.TryTurn(kind):
-	case a.session.oneShot:
-		a.refusal = a.awaitWithinTimeout(kind)
-	default:
-		a.refusal = a.awaitOutsideTimeout(kind)
+	if !a.TryTurn(kind) {
+		a.await(overload.Request{Kind: kind})
 	}
 	a.begun = true
 	return a.refusal
 }
 
+// bypasses reports whether the session's calls do not ask the gate.
+func (a *Admission) bypasses() bool { return a.refusal != nil || a.session.room.Conn == nil }
+
+// admitWork is admit for a call to an executor.
+func (a *Admission) admitWork(w overload.Work) error {
+	if !w.Weighed() {
+		return a.admit(overload.Transaction)
+	}
+	if wait := a.tryWeighed(w); wait != nil {
+		a.await(*wait)
+	}
+	a.begun = true
+	return a.refusal
+}
+
+// tryWeighed takes the ticket for a call to an executor if that is weighed. If the call has to wait, it returns
+// the request for await.
+func (a *Admission) tryWeighed(w overload.Work) *overload.Request {
+	if a.bypasses() || a.ticket.Weighed() || !w.Weighed() {
+		return nil
+	}
+	hadTurn := a.ticket.Held()
+	a.EndTurn()
+	a.ticket = a.session.Gate.TryEnterWeighed(&w)
+	if a.ticket.Held() {
+		return nil
+	}
+	return &overload.Request{Work: new(w), HadTurn: hadTurn}
+}
+
+// await waits for a ticket, or sets the refusal.
+func (a *Admission) await(req overload.Request) {
+	if a.session.oneShot {
+		a.refusal = a.awaitWithinTimeout(req)
+	} else {
+		a.refusal = a.awaitOutsideTimeout(req)
+	}
+}
+
 // awaitWithinTimeout waits in a session with a Limit, whose client relies on no write starting after the deadline.
-func (a *Admission) awaitWithinTimeout(kind overload.Kind) error {
+func (a *Admission) awaitWithinTimeout(req overload.Request) error {
 	from := a.session.Arrival
 	if from.IsZero() {
 		from = time.Now()
 	}
-	req := overload.Request{Kind: kind, Required: a.begun, Deadline: lastStart(from, a.session.timeout)}
+	req.Required = a.begun
+	req.Deadline = lastStart(from, a.session.timeout)
 	if _, err := a.AwaitTurn(req); err != nil {
 		return overloadError{err}
 	}
@@ -107,9 +152,10 @@ func (a *Admission) awaitWithinTimeout(kind overload.Kind) error {
 }
 
 // awaitOutsideTimeout waits for as long as it takes. That counts against the call's timeout only if the process was paused.
-func (a *Admission) awaitOutsideTimeout(kind overload.Kind) error {
+func (a *Admission) awaitOutsideTimeout(req overload.Request) error {
 	began := time.Now()
-	paused, err := a.AwaitTurn(overload.Request{Kind: kind, Required: true})
+	req.Required = !req.HadTurn || a.mustRun() // A turn is that of an exchange's first command.
+	paused, err := a.AwaitTurn(req)
 	switch {
 	case err != nil:
 		return overloadError{err}
@@ -121,12 +167,13 @@ func (a *Admission) awaitOutsideTimeout(kind overload.Kind) error {
 	return nil
 }
 
-// endCall releases a call's ticket. Long scripts and waits for memory are not measured: package work limits those,
-// and lets other requests pass them.
+// endCall releases a call's ticket. Long scripts and waits for memory are not measured, unless the call is weighed:
+// package work limits those, and lets other requests pass them.
 func (a *Admission) endCall(succeeded bool) {
 	const long = 200 * time.Millisecond
 	spent := a.session.work.holder.Spent()
-	a.ticket.Release(succeeded && spent.Running+spent.Memory < long)
+	reflectsLoad := a.ticket.Weighed() || spent.Running+spent.Memory < long
+	a.ticket.Release(succeeded && reflectsLoad)
 }
 
 // served reports whether a call with this error has run to its end, so that its duration reflects the load.

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/limits/overload"
@@ -179,34 +180,51 @@ func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
 	}
 	s.request.depart()
 	defer s.request.arrive()
-	for {
-		timeout := s.timeout
-		if !s.oneShot {
-			timeout += req.Timeout() - new(txn.Request).Timeout()
-		}
-		if s.reads.cameTooLate(timeout) {
-			return txn.Answer{}, ErrMemory
-		}
-		if req.Waiter != nil {
-			s.Admission.EndTurn()
-		} else if err := s.Admission.admit(overload.Transaction); err != nil {
-			return txn.Answer{}, err
-		}
-		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
-		answer, err := s.Transactions.DoInParts(ctx, req)
-		s.Admission.endCall(served(err))
-		if req.Waiter == nil {
-			s.end(ctx)
-		} else {
-			ctx.End()
-		}
-		if keys, again := errors.AsType[txn.NeedsTimeError](err); again {
-			req.Extensible = int(keys) > req.Keys
-			req.Keys = max(req.Keys, int(keys))
-			continue
-		}
-		return answer, err
+	if s.reads.cameTooLate(s.timeoutOf(&req)) {
+		return txn.Answer{}, ErrMemory
 	}
+	if req.Waiter != nil {
+		s.Admission.EndTurn()
+	} else if err := s.Admission.admitWork(s.Transactions.WorkOf(&req)); err != nil {
+		return txn.Answer{}, err
+	}
+	for {
+		answer, keys, err := s.sendUntilDeadline(req)
+		if keys == 0 {
+			s.Admission.endCall(served(err))
+			return answer, err
+		}
+		req.Keys = keys
+	}
+}
+
+func (s *Session) timeoutOf(req *txn.Request) time.Duration {
+	if s.oneShot {
+		return s.timeout
+	}
+	return s.timeout + req.Timeout() - new(txn.Request).Timeout()
+}
+
+// sendUntilDeadline makes all attempts of a request under one deadline. If the request turns out to be larger than it
+// has said, it changes nothing, and keys is its new size.
+func (s *Session) sendUntilDeadline(req txn.Request) (answer txn.Answer, keys int, err error) {
+	ctx := httpconn.NewTimeout(s.ctx, s.Arrival, s.timeoutOf(&req))
+	if req.Waiter == nil {
+		defer s.end(ctx)
+	} else {
+		defer ctx.End()
+	}
+	answer, err = s.Transactions.DoInParts(ctx, req)
+	needed, wantsTime := errors.AsType[txn.NeedsTimeError](err)
+	switch {
+	case !wantsTime:
+		return answer, 0, err
+	case needed.Exceeds(req.Keys):
+		return txn.Answer{}, int(needed), err
+	}
+	req.Extensible = false // It has only lost time, for example to a takeover.
+	answer, err = s.Transactions.DoInParts(ctx, req)
+	return answer, 0, err
 }
 
 // transactJoined is transact for a program that answers in one part.

@@ -37,7 +37,7 @@ type (
 	Group = format.Group
 	// Groups finds the group of a request.
 	Groups = format.Groups
-	// NeedsTimeError asks for a request to be sent again with this as its Keys.
+	// NeedsTimeError asks for a request to be sent again, with this as its Keys if it is larger than it has said.
 	NeedsTimeError = format.NeedsTimeError
 	// CopyLimit makes a request fail with a LargeValuesError instead of copying large values.
 	CopyLimit = format.CopyLimit

@@ -15,17 +15,23 @@ import (
 )
 
 // Every other request waits while one runs in a batch. So each gets an allowance, and the requests in
-// the queue share a fixed amount between them. One that exceeds its allowance moves to the background.
+// the queue share a fixed time between them. One that exceeds its allowance moves to the background.
+//
+// A request on hundreds of keys costs far more in the background. If a long queue sent those there, the executor would
+// become slower just when it is busy. So they stay in the batches, and the gate at their origins keeps the queue short.
 
 const (
 	// The requests in the queue share queueTime, but each gets between minTime and maxTime.
 	queueTime = 200 * time.Millisecond
 	minTime   = 2 * time.Millisecond
 	maxTime   = 25 * time.Millisecond
-	// They share queueKeys in the same way.
+	// timePerKey replaces a lower share, up to maxTime, for a request that uses many keys.
+	timePerKey = 100 * time.Microsecond
+	// A batch fetches about queueKeys at once, and a request may use maxKeys.
 	queueKeys = 4096
-	minKeys   = 64
 	maxKeys   = 1024
+	// minKeys is the allowance of a request that should run in the background unless it is small.
+	minKeys = 64
 	// maxFetches bounds the round trips that a run in a batch waits for alone.
 	maxFetches = 16
 	// yieldEvery is the number of accesses to keys and pages between looks at the clock.
@@ -153,13 +159,14 @@ type allowance struct {
 	fetched            time.Duration
 	usage              work.Usage
 	announced, fetches int
+	usedKeys           int
 }
 
 func (b *batch) newAllowance() allowance {
 	queued := max(1, len(b.e.sessions.Queue()))
 	return allowance{
 		time:  min(max(queueTime/time.Duration(queued), minTime), maxTime),
-		keys:  min(max(queueKeys/queued, minKeys), maxKeys),
+		keys:  maxKeys,
 		bytes: b.l.cfg.ShortBytes(),
 	}
 }
@@ -174,7 +181,6 @@ func (a *allowance) of(r *session.Request) allowance {
 	own := *a
 	if r.Program == format.MultiKeyProgram && len(r.Args) <= GroupKeys*argsPerOperation {
 		own.time = maxTime
-		own.keys = maxKeys
 	}
 	if r.Pulls >= maxPullsInBatches && !r.Brief {
 		own.keys = minKeys
@@ -193,7 +199,10 @@ func (a *allowance) Use(k work.Kind, bytes int) error {
 	return longIf(a.usage.Raise(k, bytes) > a.bytes)
 }
 
-func (a *allowance) Yield() (time.Duration, error) { return 0, longIf(time.Since(a.began) > a.time) }
+func (a *allowance) Yield() (time.Duration, error) {
+	forKeys := min(time.Duration(max(a.announced, a.usedKeys))*timePerKey, maxTime)
+	return 0, longIf(time.Since(a.began) > max(a.time, forKeys))
+}
 
 func (a *allowance) announce() error {
 	a.announced++
@@ -212,6 +221,7 @@ func (a *allowance) fetching() (done func(), err error) {
 }
 
 func (a *allowance) data(c *counts) error {
+	a.usedKeys = c.keys
 	if c.keys > a.keys {
 		return errLong
 	}

@@ -3,7 +3,8 @@
 //
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
 //   - queue.go orders the requests that wait, and drops those whose clients have left. departures.go counts those.
-//   - lane.go joins the two for one kind of request.
+//   - lane.go joins a bound and a queue. counted.go has the lane of each kind of request.
+//   - weighted.go has the lanes that admit calls to executors by their keys and bytes.
 //   - listener.go and pending.go keep new connections from using up the CPU. probe.go lets health checks through.
 package overload
 
@@ -11,6 +12,8 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,7 +41,14 @@ const (
 
 // Gate admits the requests of one node. It is safe for concurrent use.
 type Gate struct {
-	lanes    [kinds]lane
+	counted [kinds]countedLane
+	// weighted has a *weightedLane for each laneID that was used.
+	weighted sync.Map
+	// lanes lists all lanes. It is replaced whole, while adding is held.
+	lanes  atomic.Pointer[[]*lane]
+	adding sync.Mutex
+
+	outage   func() bool
 	capacity int64
 	waiting  atomic.Int64
 	// pending counts the connections in the queues of all listeners, and dropped those that were closed there.
@@ -55,19 +65,42 @@ type period struct{ from, to time.Time }
 // New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether
 // some keys may have no quorum, and must not block.
 func New(capacity int, outage func() bool) *Gate {
-	g := &Gate{capacity: int64(capacity)}
-	for i := range g.lanes {
-		g.lanes[i].limiter.outage = outage
-		g.lanes[i].limiter.maxDelay = usualDelay
+	g := &Gate{outage: outage, capacity: int64(capacity)}
+	var lanes []*lane
+	for i := range g.counted {
+		l := &g.counted[i]
+		l.bound = l
+		l.limiter.outage = outage
+		l.limiter.maxDelay = usualDelay
+		lanes = append(lanes, &l.lane)
 	}
-	g.lanes[Transaction].limiter.maxDelay = maxBatchDelay
-	g.lanes[Script].limiter.maxDelay = maxBatchDelay
+	g.lanes.Store(&lanes)
+	g.counted[Transaction].limiter.maxDelay = maxBatchDelay
+	g.counted[Script].limiter.maxDelay = maxBatchDelay
 	return g
+}
+
+// laneFor returns the lane of a weighed call, which it creates on first use.
+func (g *Gate) laneFor(w *Work) *weightedLane {
+	id := w.laneID()
+	if l, found := g.weighted.Load(id); found {
+		return l.(*weightedLane)
+	}
+	g.adding.Lock()
+	defer g.adding.Unlock()
+	l := newWeightedLane(g.outage)
+	if other, found := g.weighted.LoadOrStore(id, l); found {
+		return other.(*weightedLane)
+	}
+	g.lanes.Store(new(append(slices.Clip(*g.lanes.Load()), &l.lane)))
+	return l
 }
 
 // Request describes a call that has to wait.
 type Request struct {
 	Kind Kind
+	// Work, unless it is nil, describes a weighed call, and replaces Kind.
+	Work *Work
 	// Client returns the state of the client's connection. It is called from any goroutine, and must not block.
 	Client func() socket.State
 	// Deadline ends the wait, unless it is zero. While calls are slow, the wait ends a little earlier.
@@ -75,6 +108,8 @@ type Request struct {
 	// Required is set if the call must not be refused while its client waits, for example because it continues a
 	// pipeline. It is admitted at its deadline at the latest.
 	Required bool
+	// HadTurn is set if the call has given up a ticket for this wait. A full queue does not refuse it.
+	HadTurn bool
 	// MustRun is set if the call is not dropped when its client leaves.
 	MustRun bool
 	// NewConnection is set if the client has only just connected.
@@ -83,35 +118,53 @@ type Request struct {
 
 // Ticket is the permission for one call. The zero Ticket holds nothing.
 type Ticket struct {
-	lane *lane
-	// began is zero unless the call is measured, and running counts the calls then in progress, including this one.
+	// One of these is its lane.
+	counted  *countedLane
+	weighted *weightedLane
+	// began is zero unless the call is measured. running counts the calls then in progress, including this one.
 	began   time.Time
 	running int
+	// A weighed call has a weight instead, and the number of the round in which it began.
+	weight int
+	round  uint64
 	// Paused is set if the process did not run for a while during the wait.
 	Paused bool
 }
 
 // Held reports whether the ticket has yet to be released.
-func (t *Ticket) Held() bool { return t.lane != nil }
+func (t *Ticket) Held() bool { return t.counted != nil || t.weighted != nil }
+
+// Weighed reports whether the ticket is held for a weighed call.
+func (t *Ticket) Weighed() bool { return t.weighted != nil }
 
 // Release ends the call, if the ticket is held. measure is false if the call's duration says nothing about the
 // load, as after a failure.
 func (t *Ticket) Release(measure bool) {
-	if t.Held() {
-		t.lane.leave(t, measure)
-		t.lane = nil
+	switch {
+	case t.counted != nil:
+		t.counted.leave(t, measure)
+		t.counted = nil
+	case t.weighted != nil:
+		t.weighted.leave(t, measure)
+		t.weighted = nil
 	}
 }
 
 // TryEnter returns a ticket, or the zero Ticket if the call has to wait.
-func (g *Gate) TryEnter(kind Kind) Ticket { return g.lanes[kind].tryEnter() }
+func (g *Gate) TryEnter(kind Kind) Ticket { return g.counted[kind].tryEnter() }
+
+// TryEnterWeighed is TryEnter for a call that is [Work.Weighed].
+func (g *Gate) TryEnterWeighed(w *Work) Ticket { return g.laneFor(w).tryEnter(w) }
 
 // Wait blocks until the request may run. Its error is one of this package, or that of ctx.
 func (g *Gate) Wait(ctx context.Context, req Request) (Ticket, error) {
 	waiting := g.waiting.Add(1)
 	defer g.waiting.Add(-1)
-	l := &g.lanes[req.Kind]
-	if waiting > g.capacity && !req.Required {
+	l := &g.counted[req.Kind].lane
+	if req.Work != nil {
+		l = &g.laneFor(req.Work).lane
+	}
+	if waiting > g.capacity && !req.Required && !req.HadTurn {
 		l.countRefusal()
 		return Ticket{}, ErrFull
 	}
@@ -154,7 +207,10 @@ func (g *Gate) noteQueueing(now time.Time) {
 func (g *Gate) vacancies() int {
 	least := math.MaxInt
 	for l := range g.congestedLanes {
-		least = min(least, l.vacancies())
+		// A weighted lane has the calls of few clients. While those stay, they must not keep others from connecting.
+		if _, weighted := l.bound.(*weightedLane); !weighted || l.queue.departures.areMany() {
+			least = min(least, l.vacancies())
+		}
 	}
 	return least
 }
@@ -171,8 +227,7 @@ func (g *Gate) countDropped(stayed time.Duration) {
 
 // congestedLanes yields each congested lane with its mutex held.
 func (g *Gate) congestedLanes(yield func(*lane) bool) {
-	for i := range g.lanes {
-		l := &g.lanes[i]
+	for _, l := range *g.lanes.Load() {
 		if !l.bounded.Load() {
 			continue
 		}
@@ -208,8 +263,8 @@ func (g *Gate) Stats() Stats {
 	sinceDelay := time.Since(time.Unix(0, g.delayedAt.Load())).Abs()
 	stats.Overloaded = sinceDelay < reportFor
 	stats.DelaysConnections = sinceDelay < time.Second
-	for i := range g.lanes {
-		g.lanes[i].addStats(&stats)
+	for _, l := range *g.lanes.Load() {
+		l.addStats(&stats)
 	}
 	return stats
 }

@@ -13,25 +13,35 @@ const (
 	sweepInterval = 100 * time.Millisecond
 	// pauseThreshold is the gap between sweeps that shows that the process was paused.
 	pauseThreshold = 2 * time.Second
-	// A lane without a bound measures one call in sparseStride, if that leaves enough samples.
-	sparseStride = 32
 	// Overload is reported after reportAfter, and until reportFor after its end.
 	reportAfter = time.Second
 	reportFor   = 2 * time.Second
 )
 
-// lane admits one kind of request. Without a bound, a call that is not measured only increments two counters.
+// bound says how many calls a lane admits. Its methods are called with the lane's mutex held.
+type bound interface {
+	// limit returns how many calls may be in progress at present, or 0 if any number may.
+	limit() int
+	// latency returns how long a call will take once it is admitted.
+	latency() time.Duration
+	// lastSlow returns when a call's latency last showed queueing.
+	lastSlow() time.Time
+	// admit returns the ticket for a waiter.
+	admit(now time.Time, req *Request) Ticket
+	// passStalled lets a few waiters pass the calls in progress, if those are stuck.
+	passStalled(now time.Time)
+}
+
+// lane queues the requests that exceed a bound.
 type lane struct {
 	entered, left atomic.Uint64
-	// bounded is set while limiter.limit is not 0. Only then can there be waiters.
+	// bounded is set while the bound is in effect. Only then can there be waiters.
 	bounded atomic.Bool
-	// sparse is set while there are so many calls that only some are measured.
-	sparse atomic.Bool
 
-	mu      sync.Mutex // guards what follows
-	limiter limiter
-	queue   queue
-	totals  Stats
+	mu     sync.Mutex // guards what follows
+	bound  bound
+	queue  queue
+	totals Stats
 	// sweptAt is when the next sweep was scheduled, or zero if none is.
 	sweptAt time.Time
 	// pausedAt is when the last pause of the process was noticed.
@@ -45,39 +55,15 @@ func (l *lane) running() int {
 	return int(l.entered.Load() - left)
 }
 
-func (l *lane) tryEnter() Ticket {
-	if !l.bounded.Load() {
-		return l.enterUnbounded()
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.queue.len() > 0 {
-		return Ticket{}
-	}
-	if !l.congested() {
-		l.limiter.limit = 0
-		l.bounded.Store(false)
-		return l.enter()
-	}
-	// While clients give up, every call passes through the queue, because its client may have left before it was read.
-	if !l.hasSpace() || l.queue.departures.areMany() {
-		return Ticket{}
-	}
-	return l.enter()
+// mustQueue reports whether a call has to pass through the queue. While clients give up, every call does, because its
+// client may have left before it was read.
+func (l *lane) mustQueue() bool {
+	return l.queue.len() > 0 || !l.hasSpace() || l.queue.departures.areMany()
 }
 
-func (l *lane) enterUnbounded() Ticket {
-	ticket := l.enter()
-	if ticket.running >= manyCalls { // Only measured calls have this count.
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.limiter.checkPileUp(ticket.began, ticket.running, l.left.Load())
-		l.bounded.Store(l.limiter.limit > 0)
-	}
-	return ticket
+func (l *lane) congested() bool {
+	return l.queue.len() > 0 || time.Since(l.bound.lastSlow()) < calm
 }
-
-func (l *lane) congested() bool { return l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm }
 
 // vacancies returns how many more new connections the lane can use. Waiters on established connections count only
 // while clients leave, so that patient ones cannot lock out the others.
@@ -86,50 +72,24 @@ func (l *lane) vacancies() int {
 	if l.queue.departures.patience() == 0 {
 		waiting = min(waiting, l.queue.newConnections)
 	}
-	return max(0, l.limiter.limit-l.running()) + l.limiter.limit/4 + 1 - waiting
+	limit := l.bound.limit()
+	return max(0, limit-l.running()) + limit/4 + 1 - waiting
 }
 
-func (l *lane) hasSpace() bool { return l.limiter.limit == 0 || l.running() < l.limiter.limit }
-
-func (l *lane) enter() Ticket {
-	if l.entered.Add(1)%sparseStride != 0 && l.sparse.Load() {
-		return Ticket{lane: l}
-	}
-	return Ticket{lane: l, began: time.Now(), running: l.running()}
+func (l *lane) hasSpace() bool {
+	limit := l.bound.limit()
+	return limit == 0 || l.running() < limit
 }
 
-func (l *lane) leave(t *Ticket, measure bool) {
-	l.left.Add(1)
-	measure = measure && !t.began.IsZero()
-	if !measure && !l.bounded.Load() {
+// noteSlow records that a slow call has ended. That is a sign of overload if others are waiting.
+func (l *lane) noteSlow(now time.Time) {
+	if l.queue.len() == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := time.Now()
-	l.queue.departures.fade(now)
-	if measure {
-		l.observe(now, t)
+	if now.Sub(l.congestedAt) >= reportFor+l.bound.latency() {
+		l.congestedFrom = now
 	}
-	l.dispatch(now)
-}
-
-func (l *lane) observe(now time.Time, call *Ticket) {
-	density, ended := l.limiter.observe(now, call, l.running(), l.queue.departures.allowedLatency())
-	if !ended {
-		return
-	}
-	if l.sparse.Load() {
-		density *= sparseStride
-	}
-	l.bounded.Store(l.limiter.limit > 0)
-	l.sparse.Store(l.limiter.limit == 0 && density >= minSamples*sparseStride)
-	if l.queue.len() > 0 && l.limiter.slowAt.Equal(now) {
-		if now.Sub(l.congestedAt) >= reportFor+l.limiter.last.latency {
-			l.congestedFrom = now
-		}
-		l.congestedAt = now
-	}
+	l.congestedAt = now
 }
 
 func (l *lane) wait(ctx context.Context, req Request) (Ticket, error) {
@@ -156,7 +116,7 @@ func (l *lane) enqueue(req Request) *waiter {
 	now := time.Now()
 	w := &waiter{Request: req, since: now, seenAt: now, done: make(chan struct{})}
 	if !w.Deadline.IsZero() {
-		w.Deadline = w.Deadline.Add(-min(2*l.limiter.last.latency, w.Deadline.Sub(now)/4))
+		w.Deadline = w.Deadline.Add(-min(2*l.bound.latency(), w.Deadline.Sub(now)/4))
 	}
 	l.totals.Delayed++
 	l.queue.departures.fade(now)
@@ -178,7 +138,7 @@ func (l *lane) interrupt(w *waiter, cause error) {
 	expiresUnseen := w.presence == closedAtOnce && errors.Is(cause, ErrExpired)
 	switch {
 	case w.in == nil:
-	case w.Required, expiresUnseen && l.running() < 2*l.limiter.limit:
+	case w.Required, expiresUnseen && l.running() < 2*l.bound.limit():
 		l.finish(now, w, nil)
 	default:
 		if waited := now.Sub(w.since); w.presence != departed && waited >= briefWait {
@@ -193,7 +153,7 @@ func (l *lane) interrupt(w *waiter, cause error) {
 func (l *lane) dispatch(now time.Time) {
 	l.notePause(now)
 	for l.queue.len() > 0 && l.hasSpace() {
-		w := l.queue.next(now, l.limiter.last.latency)
+		w := l.queue.next(now, l.bound.latency())
 		from := w.in
 		if w.NewConnection || now.Sub(w.since) >= briefWait || l.queue.departures.areMany() {
 			l.queue.poll(now, w)
@@ -212,7 +172,7 @@ func (l *lane) finish(now time.Time, w *waiter, err error) {
 	switch {
 	case err == nil:
 		l.queue.departures.served++
-		w.ticket = l.enter()
+		w.ticket = l.bound.admit(now, &w.Request)
 		w.ticket.Paused = l.pausedAt.After(w.since)
 	case errors.Is(err, ErrAbandoned):
 		l.totals.Abandoned++
@@ -257,8 +217,8 @@ func (l *lane) sweep() {
 			}
 		}
 	}
-	if l.queue.len() > 0 && l.limiter.stalled(now, l.running()) {
-		l.limiter.probe(now, l.running())
+	if l.queue.len() > 0 {
+		l.bound.passStalled(now)
 	}
 	l.dispatch(now)
 	l.scheduleSweep(now)
@@ -275,7 +235,7 @@ func (l *lane) reportedFor() time.Duration {
 	if l.queue.len() == 0 {
 		return reportFor
 	}
-	return reportFor + l.limiter.last.latency
+	return reportFor + l.bound.latency()
 }
 
 func (l *lane) addStats(s *Stats) {
@@ -288,7 +248,7 @@ func (l *lane) addStats(s *Stats) {
 		s.Wait = max(s.Wait, time.Since(w.since))
 	}
 	if l.congested() {
-		s.Limit += l.limiter.limit
+		s.Limit += l.bound.limit()
 	}
 	s.Running += l.running()
 	s.Waiting += l.queue.len()

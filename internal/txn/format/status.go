@@ -74,11 +74,14 @@ func (f JournalFault) notApplied(text string) error {
 	return Classify(text, errors.Join(errNotApplied, f))
 }
 
-// NeedsTimeError is returned for a request that uses far more keys than it said. It has changed nothing, and
-// should be sent again with this number of keys.
+// NeedsTimeError is returned for a request that has too little time left for its keys. It has changed nothing, and
+// should be sent again. The number is twice the keys that it needs time for.
 type NeedsTimeError int
 
 func (NeedsTimeError) Error() string { return "the transaction needs more time for its keys" }
+
+// Exceeds reports whether the request is larger than the number of keys that its deadline allows for.
+func (e NeedsTimeError) Exceeds(keys int) bool { return int(e) > 2*keys }
 
 // MovedError sends a request to another journal. It has changed nothing at this one.
 type MovedError struct {

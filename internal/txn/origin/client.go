@@ -29,6 +29,8 @@ type Request struct {
 	Keys int
 	// Group is that of the keys that it is expected to use. A wrong one costs only time.
 	Group format.Group
+	// Script is a hash of the first script that it runs, or 0. A script may use keys that Keys does not count.
+	Script uint32
 	// Extensible says that the caller sends the request again after a NeedsTimeError.
 	Extensible bool
 	// Waiter is the caller of a program that may block. Without it, blocking fails with ErrUnblocked.
