@@ -93,6 +93,7 @@ func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
 
 func (substrate) AdvanceClock(to uint64) uint64 { return to }
 func (substrate) Slowness() *slowness.Verdict   { return nil }
+func (substrate) NoteLongWork()                 {}
 func (substrate) Cache() evict.Cache            { return nil }
 func (substrate) Evicted([]byte)                {}
 func (substrate) WriteLatency() time.Duration   { return 0 }

@@ -13,6 +13,9 @@ import (
 // A client that has left looks the same as one that has only closed its sending half, so both get an answer. Such
 // clients share one listing at a time. Otherwise a client that times out and retries would start ever more of them.
 
+// maxClaimedRecount replaces command.MaxRecount while an estimate may include the claims of a large transaction.
+const maxClaimedRecount = 1_000_000
+
 // errInterrupted ends a listing early. It never reaches a client.
 var errInterrupted = errors.New("the listing was interrupted")
 

@@ -52,7 +52,8 @@ type background struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	expired <-chan struct{}
-	// lastReceipt and epoch are the journal's when the run was detached.
+	// started is when the run was detached. lastReceipt and epoch are the journal's at that time.
+	started     time.Time
 	lastReceipt kv.Receipt
 	epoch       uint64
 	// times only records where the run's time goes.
@@ -120,6 +121,11 @@ type holdings struct {
 
 // backgrounds is the executor's state of all background runs.
 type backgrounds struct {
+	// active has the runs in progress.
+	active map[*background]bool
+	// lastLongCommit is the journal's seq when the last long run ended.
+	lastLongCommit uint64
+
 	locks     map[string]keyLock
 	databases databaseLock
 	// awaitingLocks has the runs that wait for many locks, oldest first.
@@ -137,6 +143,7 @@ type backgrounds struct {
 
 func newBackgrounds() backgrounds {
 	return backgrounds{
+		active:      map[*background]bool{},
 		locks:       map[string]keyLock{},
 		lastInQueue: map[string]*queuePlace{},
 		pins:        map[string]int{},
@@ -164,6 +171,7 @@ func (e *executor) detach(ctx context.Context, r *session.Request) error {
 		owner:       r,
 		template:    session.Request{Request: r.Request, Session: r.Session, Deadline: deadline, MaxAnswer: r.MaxAnswer},
 		ctx:         ctx,
+		started:     time.Now(),
 		lastReceipt: e.journal.Receipt,
 		epoch:       e.journal.Epoch,
 		holdings:    holdings{pins: map[string]bool{}},
@@ -172,6 +180,7 @@ func (e *executor) detach(ctx context.Context, r *session.Request) error {
 	g.stop = stop
 	g.expired = limited.Done()
 	e.sessions.Detach(r, g)
+	e.backgrounds.active[g] = true
 	e.l.stats.background.Add(1)
 	e.helpers.Go(func() {
 		defer stop()
@@ -500,6 +509,7 @@ func (g *background) submitWithError(s *backgroundStep, failure error) error {
 // Finish implements [session.Run].
 func (g *background) Finish() {
 	g.finished = true
+	g.e.backgrounds.noteEnd(g, g.e.journal.Seq)
 	g.stop()
 	g.unlock()
 	g.unlockDatabases()

@@ -9,7 +9,8 @@
 // # The path of a request
 //
 //  1. [Layer.Do] gives it to package origin, which sends it to the journal that package storage has chosen.
-//  2. discovery.go finds the journal's executor, or starts one. A new one begins in takeover.go.
+//  2. discovery.go finds the journal's executor, or starts one. A new one begins in takeover.go, and handover.go
+//     says when it resigns.
 //  3. executor.go is the executor's loop. It adds the request to a session.Table, which has the state of each
 //     request and says what the request is waiting for.
 //  4. batch.go lists the steps of a batch. run.go runs one request, and decide.go says what follows from its run.

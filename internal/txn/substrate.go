@@ -33,6 +33,7 @@ type Substrate interface {
 	MajorityUp(key []byte) bool
 	Immediate() bool
 	Slowness() *slowness.Verdict
+	NoteLongWork()
 	Cache() evict.Cache
 	Evicted(key []byte)
 	WriteLatency() time.Duration
@@ -58,6 +59,9 @@ func (NoNode) Immediate() bool { return false }
 
 // Slowness returns nil.
 func (NoNode) Slowness() *slowness.Verdict { return nil }
+
+// NoteLongWork does nothing.
+func (NoNode) NoteLongWork() {}
 
 // Cache returns nil.
 func (NoNode) Cache() evict.Cache { return nil }

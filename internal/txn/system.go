@@ -71,7 +71,7 @@ func (s system) prefetch(names [][]byte) {
 }
 
 // countClaims answers with the journal's [keyspace.Claims].
-func (s system) countClaims([][]byte) ([]byte, error) {
+func (s system) countClaims(args [][]byte) ([]byte, error) {
 	const maxChecked = 10_000 // beyond that the cluster is not quiet, and estimates suffice
 	e := s.e
 	var names [][]byte
@@ -98,7 +98,8 @@ func (s system) countClaims([][]byte) ([]byte, error) {
 		}
 	}
 	claims.Exact = checked && e.knowsAllClaims()
-	return claims.Encode(), nil
+	claims.Strays = e.sweeper.Leftovers.MayHaveStrayClaims()
+	return claims.Encode(args), nil
 }
 
 // markLastWrite answers with the mark for clearDatabases.

@@ -119,6 +119,9 @@ type trappedSubstrate struct {
 }
 
 func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	if s.p.life.clients.Err() == nil {
+		s.p.c.pace.wait(len(ops))
+	}
 	results := s.p.c.opFault.Load().doAll(ctx, s.p, ops, s.doWithMidSteps)
 	s.p.c.journalAudit.observe(ops, results)
 	for i := range results {

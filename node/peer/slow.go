@@ -25,6 +25,18 @@ type ownSpeed struct {
 	delays  atomic.Pointer[slowness.Delays]  // It is nil before the first measurement.
 	doubt   chan struct{}                    // It is signaled when a call or a probe is late, to make probes more frequent.
 	uploads uploads
+
+	longWork atomic.Pointer[time.Time] // It is the time of the last NoteLongWork, or nil.
+}
+
+// NoteLongWork says that the node is working on one long task that its peers do not have. While that counts in its
+// measurements, waiting for a CPU does not make a healthy node slow.
+func (d *Directory) NoteLongWork() { d.speed.longWork.Store(new(time.Now())) }
+
+// hasLongWork reports whether a healthy node's delays may be due to such a task.
+func (d *Directory) hasLongWork(now time.Time) bool {
+	at := d.speed.longWork.Load()
+	return at != nil && now.Sub(*at) <= slowness.Window && d.Slowness() == nil
 }
 
 // Slow reports whether the peer's last reply said that it is much slower than the other members.

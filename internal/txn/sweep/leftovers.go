@@ -53,6 +53,9 @@ func (l *Leftovers) None() bool {
 	return l.scans.Load() == 0 && l.pageScans.Load() == 0 && len(l.doubted) == 0
 }
 
+// MayHaveStrayClaims reports whether the scan for the claims of earlier executors has yet to finish.
+func (l *Leftovers) MayHaveStrayClaims() bool { return l.scans.Load() > 0 }
+
 // RequestScan asks for a scan. If the executor stops first, its successor does it.
 func (l *Leftovers) RequestScan() {
 	l.scans.Add(1)

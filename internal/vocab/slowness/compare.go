@@ -10,6 +10,8 @@ import (
 type Measurements struct {
 	CPU, Store Summary
 	Usage      CPUUsage
+	// LongWork is set if the node has had a long task, which takes all the CPU that the machine gives it.
+	LongWork bool
 	// Links has the delays of the round trips to each peer that answers.
 	Links []Summary
 	// RoundTrips has the mean round trip to each of them.
@@ -100,7 +102,7 @@ const (
 // Moving that work would only add the cost of a failover.
 func (m *Measurements) saturated() bool {
 	waits := m.CPU.LateSeconds >= staysSlow.lateSeconds
-	busy := m.Usage.Used > busyShare*m.Usage.Limit
+	busy := m.LongWork || m.Usage.Used > busyShare*m.Usage.Limit
 	peerLimit := median(m.Peers, func(d Delays) float64 { return d.CPULimit })
 	mayBeUndersized := 2*m.Usage.Limit <= peerLimit
 	return waits && busy && !mayBeUndersized

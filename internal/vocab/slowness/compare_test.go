@@ -46,6 +46,8 @@ func TestOwnLoadIsNoEvidence(t *testing.T) {
 	}{
 		"saturated":                   {Measurements{Usage: busy, CPU: late, Store: late, Links: []Summary{late}}, ""},
 		"starved by other processes":  {Measurements{Usage: CPUUsage{Used: 0.2, Limit: 2}, CPU: late}, CPU},
+		"long work on a busy machine": {Measurements{Usage: CPUUsage{Used: 0.2, Limit: 2}, LongWork: true, CPU: late}, ""},
+		"long work, with a slow disk": {Measurements{Usage: CPUUsage{Limit: 2}, LongWork: true, CPU: late, Store: veryLate}, Store},
 		"a lower limit than its peer": {Measurements{Usage: CPUUsage{Used: 0.5, Limit: 0.5}, CPU: late}, CPU},
 		"saturated, with a slow disk": {Measurements{Usage: busy, CPU: late, Store: veryLate}, Store},
 		"busy, with a bad network":    {Measurements{Usage: busy, Links: []Summary{late}}, Network},

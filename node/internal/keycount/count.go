@@ -25,6 +25,8 @@ type KeyCount struct {
 	// Agreed means that in every partition, a majority of the replicas counted the same keys.
 	// Otherwise writes or repairs are in progress, and the counts are estimates.
 	Agreed bool
+	// Claimed means that an estimate may be far off, because transactions may have claimed many keys that do not exist.
+	Claimed bool
 }
 
 // Counter counts the cluster's keys. It is safe for concurrent use.
