@@ -167,3 +167,28 @@ func TestTakeoverAndResignationReleaseEvenBusyKeys(t *testing.T) {
 		e.expectClaimed("a", false)
 	}
 }
+
+func TestManyPinnedKeysDelayReleasesButNotCommits(t *testing.T) {
+	t.Parallel()
+	const pins = 3 * pinsPerPeriod
+	e := firstExecutor(t)
+	period := func(pins int) {
+		e.Writer.StartPeriodic(t.Context(), pins)
+		e.finishWriteBack()
+	}
+	e.commit(values{"written": "1"})
+	period(pins)
+	e.expectStored(values{"written": "1"})
+
+	e.key("unused")
+	for range 3 {
+		period(pins)
+		e.expectClaimed("unused", true)
+	}
+	period(pins)
+	e.expectClaimed("unused", false)
+
+	e.key("unused")
+	period(pinsPerPeriod - 1)
+	e.expectClaimed("unused", false)
+}
