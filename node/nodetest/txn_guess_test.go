@@ -65,7 +65,7 @@ func TestWrongGuessesChangeNothing(t *testing.T) {
 func TestScriptOnManyComputedKeysOverASlowNetwork(t *testing.T) {
 	t.Parallel()
 	// The smaller one must do with the usual time, and the larger one must get more.
-	for keys, least := range map[int]time.Duration{2_000: 0, 12_000: 10 * time.Second} {
+	for keys, least := range map[int]time.Duration{2_000: 0, 18_000: 10 * time.Second} {
 		txnRounds(t, fmt.Sprint(keys, "-"), Options{Timeout: 10 * time.Second}, func(t *testing.T, c *txnCluster) {
 			executor, others := c.someExecutor()
 			for _, other := range others {
