@@ -124,8 +124,9 @@ type Ticket struct {
 	// began is zero unless the call is measured. running counts the calls then in progress, including this one.
 	began   time.Time
 	running int
-	// A weighed call has a weight instead, and the number of the round in which it began.
+	// A weighed call has a weight instead, an ID, and the number of the round in which it began.
 	weight int
+	id     uint64
 	round  uint64
 	// Paused is set if the process did not run for a while during the wait.
 	Paused bool

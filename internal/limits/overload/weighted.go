@@ -14,12 +14,13 @@ import (
 //  3. The bound follows Little's law, like that of limit.go. It is measured in rounds, and by the slowest call of each,
 //     because calls in a batch overtake those in the background.
 //  4. While a round takes longer than a call should, the bound falls. That keeps new calls from starving the old ones.
+//  5. If a call is quick meanwhile, the old ones may be stuck, as behind a lock. The first bound then applies without them.
 
 const (
 	// A call weighs one for each key, and for each bytesPerKey of its arguments.
 	bytesPerKey = 4 << 10
 	// minWeight is the weight from which a call is weighed. Each further lane starts at four times the weight.
-	minWeight = 4
+	minWeight = 16
 	// scriptWeight is the least weight of a script, because it need not declare its keys.
 	scriptWeight = 128
 	// scriptLanes is the number of lanes among which scripts of equal weight are spread.
@@ -96,6 +97,12 @@ type round struct {
 	succeeded bool
 }
 
+// weighedCall is a call in progress.
+type weighedCall struct {
+	began  time.Time
+	weight int
+}
+
 // weightedLane admits calls by their weight. The lane's mutex guards its fields.
 type weightedLane struct {
 	lane
@@ -104,6 +111,8 @@ type weightedLane struct {
 	load, maxLoad int
 	confirmedAt   time.Time
 	round         round
+	// calls has the calls in progress, by the ID in their tickets.
+	calls map[uint64]weighedCall
 	// newest is the last call that was admitted, and took is the last latency that was measured.
 	newest Work
 	took   time.Duration
@@ -114,7 +123,7 @@ type weightedLane struct {
 }
 
 func newWeightedLane(outage func() bool) *weightedLane {
-	l := &weightedLane{outage: outage, maxLoad: baseBound}
+	l := &weightedLane{outage: outage, maxLoad: baseBound, calls: map[uint64]weighedCall{}}
 	l.bound = l
 	l.bounded.Store(true)
 	return l
@@ -134,8 +143,8 @@ func (l *weightedLane) tryEnter(w *Work) Ticket {
 }
 
 func (l *weightedLane) enter(now time.Time, w *Work) Ticket {
-	l.entered.Add(1)
-	ticket := Ticket{weighted: l, began: now, weight: w.weight(), round: l.round.number}
+	ticket := Ticket{weighted: l, began: now, weight: w.weight(), round: l.round.number, id: l.entered.Add(1)}
+	l.calls[ticket.id] = weighedCall{began: now, weight: ticket.weight}
 	idle := l.load == 0
 	l.load += ticket.weight
 	l.newest = *w
@@ -156,6 +165,7 @@ func (l *weightedLane) leave(t *Ticket, succeeded bool) {
 	now := time.Now()
 	l.left.Add(1)
 	l.load -= t.weight
+	delete(l.calls, t.id)
 	l.progressAt = now
 	l.queue.departures.fade(now)
 	r := &l.round
@@ -168,6 +178,9 @@ func (l *weightedLane) leave(t *Ticket, succeeded bool) {
 	}
 	ended := r.pending == 0
 	l.adjust(now)
+	if succeeded {
+		l.passStuck(now, now.Sub(t.began))
+	}
 	l.dispatch(now)
 	if ended { // The next round must have the calls that a higher bound has admitted.
 		l.beginRound(now)
@@ -205,6 +218,21 @@ func (l *weightedLane) adjust(now time.Time) {
 		l.slowAt = now
 		l.noteSlow(now)
 	}
+}
+
+// passStuck applies rule 5 after a call has succeeded.
+func (l *weightedLane) passStuck(now time.Time, latency time.Duration) {
+	target := l.allowed(l.newest.target())
+	if latency > target/4 || now.Sub(l.round.began) <= target {
+		return
+	}
+	stuck := 0
+	for _, call := range l.calls {
+		if now.Sub(call.began) > target {
+			stuck += call.weight
+		}
+	}
+	l.maxLoad = max(l.maxLoad, stuck+l.newest.firstBound())
 }
 
 // allowed lowers a target while clients leave.

@@ -211,3 +211,30 @@ func TestWeighedCallsServeClientsThatGiveUp(t *testing.T) {
 		}
 	})
 }
+
+func TestQuickCallsPassStuckOnes(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		work  Work
+		stuck int
+	}{
+		"one wide pipeline": {Work{Keys: 256}, 1},
+		"three pipelines":   {Work{Keys: 100}, 3},
+		"two scripts":       {Work{Keys: 2, Script: 7}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateExecutor(t, &executor{perKey: 20 * time.Microsecond, distance: time.Millisecond}, func(t *testing.T, e *executor) {
+				const calls = 200
+				unhindered := e.burst(4, calls, c.work)()
+				time.Sleep(time.Minute)
+				for range c.stuck {
+					ticket := e.enter(c.work, forever)
+					defer ticket.Release(true)
+				}
+				if took := e.burst(4, calls, c.work)(); took > 3*unhindered {
+					t.Errorf("the calls took %v, and %v without stuck ones", took, unhindered)
+				}
+			})
+		})
+	}
+}
