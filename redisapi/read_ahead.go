@@ -40,7 +40,8 @@ type pipeline struct {
 func (c *conn) mayStartSequence(req *request) bool {
 	batch := c.batch.calls
 	hasNeighbors := c.in.Buffered() > 0 || len(batch) >= minAdoptedByLast
-	if !hasNeighbors || c.tx.queuing() || req.err != nil || !c.needsOwnTurn(req) {
+	isRunnable := req.err == nil && !c.tx.queuing()
+	if !hasNeighbors || !isRunnable || !c.needsOwnTurn(req) {
 		return false
 	}
 	if c.in.Unauthenticated || c.subs.listens() || c.s.awaitsData() {
@@ -83,12 +84,13 @@ func (c *conn) readPipeline(req request) (*pipeline, error) {
 		}
 		c.batch.reset()
 	}
-	for p.add(req); !p.ended; p.add(req) {
+	p.add(req)
+	for !p.ended {
 		args, err := c.in.Next()
 		if len(args) == 0 && !resp.Skipped(err) {
 			return p, err
 		}
-		req = c.parse(args, err)
+		p.add(c.parse(args, err))
 	}
 	return p, nil
 }

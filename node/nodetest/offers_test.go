@@ -1,6 +1,10 @@
 package nodetest
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -43,6 +47,73 @@ func TestOffersAddNoFsync(t *testing.T) {
 					t.Errorf("an INCR took %v, with fsyncs of %v", each, fsync)
 				}
 			})
+		})
+	}
+}
+
+// Such a write has no ticket, so it could not be retried if it lost to a claim.
+func TestWritesAtOtherLevelsSurviveRacesWithClaims(t *testing.T) {
+	t.Parallel()
+	const link = 2 * time.Millisecond
+	for _, level := range []string{"one", "all"} {
+		txnRounds(t, level, Options{Timeout: 5 * time.Second, Transit: &Transit{Delay: link / 10, Jitter: link}}, func(t *testing.T, c *txnCluster) {
+			c.Pass(8 * time.Second)
+			must(t, c.Put("n1", "first", "v", level))
+			dice := rand.New(rand.NewPCG(c.Seed(), 9))
+			pause := func() time.Duration { return time.Duration(dice.Int64N(int64(2 * link))) }
+			keys := make([]string, 300)
+			for i := range keys {
+				key := fmt.Sprint("race", i)
+				keys[i] = key
+				must(t, c.Put("n1", key, "old", ""))
+				c.Pass(5 * link)
+				conn := c.dial(oneOf(dice, three...))
+				var racing sync.WaitGroup
+				delay := pause()
+				racing.Go(func() {
+					c.Pass(delay)
+					conn.multi([]string{"APPEND", key, "+"}, []string{"SET", key + "+", "v"})
+				})
+				c.Pass(pause())
+				err := c.Put(oneOf(dice, three...), key, "new", level)
+				racing.Wait()
+				conn.close()
+				if err != nil {
+					t.Errorf("%s: %v", key, err)
+				}
+			}
+			for _, key := range keys {
+				if got := c.do("n1", "GET", key); !strings.HasPrefix(got, "new") {
+					t.Errorf("%s holds %q after its write was acknowledged", key, got)
+				}
+			}
+		})
+	}
+}
+
+// A paused coordinator is abandoned after half a second. Each step waits a tenth of a second for a store that has begun to hang.
+func TestClaimsDoNotWaitForAnImpairedOwner(t *testing.T) {
+	t.Parallel()
+	needSlowStores(t)
+	for name, test := range map[string]struct {
+		impair, restore func(c *txnCluster, name string)
+		limit           time.Duration
+	}{
+		"hanging": {func(c *txnCluster, name string) { c.Hang(name, false) }, (*txnCluster).Unhang, 500 * time.Millisecond},
+		"paused":  {(*txnCluster).Pause, (*txnCluster).Resume, 800 * time.Millisecond},
+	} {
+		txnRounds(t, name, Options{Timeout: 5 * time.Second, Transit: &Transit{Delay: time.Millisecond}}, func(t *testing.T, c *txnCluster) {
+			c.Pass(6 * time.Second)
+			executor, others := c.someExecutor()
+			keys := ownedBy(c.Cluster, others[0], 4)
+			c.expect("OK", executor, "MSET", keys[0], "1", keys[1], "1")
+			test.impair(c, others[0])
+			defer test.restore(c, others[0])
+			began := time.Now()
+			c.expect("OK", executor, "MSET", keys[2], "1", keys[3], "1")
+			if took := time.Since(began); took > test.limit {
+				t.Errorf("the MSET took %v", took)
+			}
 		})
 	}
 }

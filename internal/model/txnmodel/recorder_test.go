@@ -144,6 +144,11 @@ func (n *recordedNode) record(c call, op *kv.Op, r *kv.Result) {
 		c.kind = claimWrite
 		c.value, c.claim = parseEntry(&op.Entry)
 	}
+	if c.refused && claim.MayBypassOwner(op) { // A direct attempt may have preceded the refusal.
+		direct := c
+		direct.refused = false
+		n.add(direct, errUnconfirmed)
+	}
 	if err == nil || c.kind != headRead {
 		n.add(c, err)
 	}

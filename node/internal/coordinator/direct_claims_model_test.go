@@ -23,9 +23,13 @@ var (
 
 // The replicas and versions of the model.
 const (
-	modelOwner, modelExecutor = 0, 1
+	modelOwner    = 0
+	modelExecutor = 1
 
-	modelBase, modelBlind, modelClaim, modelDelete = 5, 6, 7, 8
+	modelBase   = 5
+	modelBlind  = 6
+	modelClaim  = 7
+	modelDelete = 8
 )
 
 // claimRules selects the rule that is weakened.

@@ -55,10 +55,11 @@ func (a acceptors) allowsOffers() bool {
 	c := a.c
 	isOrdinaryRound := a.hasUsualQuorums() && a.holders == 0 && !a.s.GaveUp(a.s.Ring)
 	hasPlainStores := c.Eviction.Cache == nil && !c.Space.AnyLow()
-	if !isOrdinaryRound || !hasPlainStores || !isSettledMember(a.s) || !c.Self.Levels.Enabled(feature.QuickWrites) {
+	isEnabled := isSettledMember(a.s) && c.Self.Levels.Enabled(feature.QuickWrites)
+	if !isOrdinaryRound || !hasPlainStores || !isEnabled {
 		return false
 	}
-	return c.Transport.OwnRank(ranking.ForOffer) == ranking.Healthy
+	return c.Transport.OwnRank(ranking.ForOffer) == ranking.Healthy && !c.lateVoters.has(c.Self.ID, time.Now())
 }
 
 // replicaPair is the indexes in a ring's members of a key's other replicas. The second may be none.
@@ -118,18 +119,20 @@ func (v *voters) anyResponsive(pair replicaPair) bool {
 	return v.isResponsive(pair[0]) || v.isResponsive(pair[1])
 }
 
+// isPrompt reports whether a member is responsive, and has not been late.
+func (v *voters) isPrompt(at int) bool {
+	return v.isResponsive(at) && !v.c.lateVoters.has(v.members[at].Storage, v.now)
+}
+
 // answerTogether reports whether two members are likely to vote at about the same time.
 func (v *voters) answerTogether(pair replicaPair) bool {
-	if !v.isResponsive(pair[0]) || !v.isResponsive(pair[1]) {
+	if !v.isPrompt(pair[0]) || !v.isPrompt(pair[1]) {
 		return false
 	}
-	a := &v.members[pair[0]]
-	b := &v.members[pair[1]]
+	a := v.members[pair[0]].Name
+	b := v.members[pair[1]].Name
 	distances := v.c.Self.Distances
-	if distances.Nearer(a.Name, b.Name) || distances.Nearer(b.Name, a.Name) {
-		return false
-	}
-	return !v.c.lateVoters.has(a.Storage, v.now) && !v.c.lateVoters.has(b.Storage, v.now)
+	return !distances.Nearer(a, b) && !distances.Nearer(b, a)
 }
 
 // PromiseOwn implements [caspaxos.Offerer].
@@ -138,6 +141,7 @@ func (a acceptors) PromiseOwn(ctx context.Context, ops []kv.Op) []caspaxos.OwnPr
 	promises := make([]caspaxos.OwnPromise, len(ops))
 	call := &peer.Call{Lane: peer.ReplicaWrites, Ring: a.s.Version(), Ops: ops, Results: make([]kv.Result, len(ops))}
 	if err := c.Replica.ServeBriefly(ctx, call); err != nil {
+		c.lateVoters.avoid(c.Self.ID, time.Now())
 		for i := range promises {
 			promises[i].Err = err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
 
@@ -37,8 +38,25 @@ func (r *round) sendOffersFirst(ctx context.Context, deadline time.Time) {
 	if areDurable {
 		ctx = ability.WithoutSync(ctx)
 	}
-	r.send(ctx, calls, deadline)
+	if own := r.sendToPeers(calls, deadline); own != nil {
+		r.storeOwnOffers(ctx, own, deadline)
+	}
 	r.endOwnDelay()
+	if r.isDirect {
+		r.awaitOwners(ctx, replica.Patience+time.Since(sent))
+	}
+}
+
+// slowEntry is the time from which a store that does not sync counts as slow to take one entry.
+const slowEntry = 2 * time.Millisecond
+
+// storeOwnOffers runs the second stage. This node is a late voter if that takes longer than the round trip that offers save.
+func (r *round) storeOwnOffers(ctx context.Context, own *MemberCall, deadline time.Time) {
+	c := r.c
+	allowed := c.Self.Distances.Usual() + time.Duration(len(own.indexes))*slowEntry
+	began := time.Now()
+	r.runOwn(ctx, own, deadline)
+	c.lateVoters.note(c.Self.ID, time.Since(began) > allowed, time.Now())
 }
 
 // awaitsAnyVote reports whether an offer is undecided, and another replica has yet to answer.

@@ -38,8 +38,8 @@ type round struct {
 	ops   []kv.Op                // Nobody may change their bytes.
 	plans []topology.ReplicaPlan // There is one for each operation.
 	order sendOrder
-	// isImpatient abandons every operation that needs a silent replica, and not only the contested ones.
-	isImpatient bool
+	// isDirect says that the plans may require their keys' owners; see direct_claims.go.
+	isDirect bool
 	// abandoning ticks once the round may have to abandon operations. Only the sender's goroutine uses it.
 	abandoning *time.Ticker
 
@@ -91,9 +91,6 @@ func (r *round) run(ctx context.Context, novelty novelty) {
 	r.chooseOrder(novelty)
 	r.c.Self.Background.Add(1) // The calls may outlive the caller.
 	r.running.Store(1)
-	if r.isImpatient {
-		sleep.Wake(r.contested)
-	}
 	switch r.order {
 	case allAtOnce:
 		r.send(ctx, r.firstCalls(), deadline)
@@ -330,8 +327,7 @@ func (r *round) abandonContested(now time.Time) {
 	defer r.mu.Unlock()
 	for i := range r.tallies {
 		t := &r.tallies[i]
-		mayAbandon := r.isImpatient || t.contested()
-		if t.decided || !mayAbandon {
+		if t.decided || !t.contested() {
 			continue
 		}
 		t.abandon(r.silent(i, now) | r.c.slowReplicas(t.plan))

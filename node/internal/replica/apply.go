@@ -44,6 +44,7 @@ func (a *applying) free() {
 // knows. All operations fail if that version is fenced off (peer.ErrStale), or if the deadline has passed
 // (peer.ErrLate).
 func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
+	r.noteConsistency(ops)
 	if anyOffer(ops) {
 		r.applyWithOffers(ctx, ring, ops, results)
 		return

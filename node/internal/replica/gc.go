@@ -45,7 +45,8 @@ type thresholds struct {
 
 // newThresholds loads the saved GC thresholds, if there are any.
 func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
-	meta, partitions := cfg.Meta, cfg.Partitions
+	meta := cfg.Meta
+	partitions := cfg.Partitions
 	h := &thresholds{meta: meta, clock: cfg.HLC, grace: cfg.MinGrace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
 	var saved []uint64
 	if known, err := kv.LoadJSON(ctx, meta, thresholdsName, "the GC thresholds", &saved); err != nil || !known {

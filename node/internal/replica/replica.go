@@ -86,6 +86,8 @@ type Replica struct {
 	marks      *marks
 	Disabled   gcrule.Rule // a GC safety rule that a test has turned off
 
+	unticketedAt atomic.Pointer[time.Time] // see HasUnticketedWriters
+
 	discarded *budget.Gate // limits the memory of values that getVersion reads and discards
 }
 

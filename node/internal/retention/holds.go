@@ -110,7 +110,8 @@ func (h *holds) addPin(since int64, n int) {
 // heldFrom returns the time from which the holds need tombstones. One that the GC threshold has
 // already passed is of no use, and is ignored.
 func (p *Policy) heldFrom(cluster State) int64 {
-	now, longest := p.cfg.Passed(), p.cfg.Grace.Max.Milliseconds()
+	now := p.cfg.Passed()
+	longest := p.cfg.Grace.Max.Milliseconds()
 	if now-p.holds.restore.Load() < p.cfg.Grace.RestoreHold.Milliseconds() {
 		return 0
 	}
