@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A client's node is the key's owner in one of three cases.
@@ -116,4 +118,32 @@ func TestClaimsDoNotWaitForAnImpairedOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The other replicas store the offer, but their answers arrive only after its coordinator has given up.
+func TestOwnerDoesNotTrustACopyThatLacksItsOffer(t *testing.T) {
+	t.Parallel()
+	scenario(t, Options{Timeout: time.Second, RepairEvery: time.Hour}, func(t *testing.T, c *Cluster) {
+		c.Pass(8 * time.Second)
+		keys := ownedBy(c, "n1", 2)
+		create := func(ctx context.Context, key string) error {
+			op := setTo(key, "v")
+			op.If = &kv.Condition{NoneMatchAny: true}
+			return c.Do(ctx, "n1", &op).Err
+		}
+		must(t, create(t.Context(), keys[1])) // This opens the connections.
+		for _, name := range three[1:] {
+			c.Network().Transit(name, "n1", Transit{Delay: 80 * time.Millisecond})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if create(ctx, keys[0]) == nil {
+			t.Fatal("the write has not timed out")
+		}
+		c.Pass(200 * time.Millisecond)
+		deleted := c.Do(t.Context(), "n1", &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(keys[0])}})
+		if deleted.Err != nil || !deleted.Existed {
+			t.Errorf("the delete has the error %v and Existed=%t, want nil and true", deleted.Err, deleted.Existed)
+		}
+	})
 }

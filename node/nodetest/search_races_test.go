@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // races sends a few writes of a new key at almost the same time, so that their rounds overlap. The executor offers its
@@ -19,7 +21,7 @@ type races struct {
 	c *txnCluster
 	// spread is the time within which the writes of a race begin.
 	spread time.Duration
-	// checksDeletes says that the count of a DEL must be right. It may be wrong while a key has several coordinators.
+	// checksDeletes says that a delete must report whether its key existed. That may be wrong while a key has several coordinators.
 	checksDeletes bool
 
 	now       atomic.Int64
@@ -97,7 +99,7 @@ func (r *races) request(through, key string, in raceInput) string {
 	case raceSet:
 		return r.c.do(through, "SET", key, in.value)
 	case raceDelete:
-		return r.c.do(through, "DEL", key)
+		return r.deletePlainly(through, key)
 	case raceExchange:
 		return r.c.do(through, "GETSET", key, in.value)
 	case raceRead:
@@ -114,6 +116,20 @@ func (r *races) request(through, key string, in raceInput) string {
 		return reply
 	}
 	return elements(reply)[0]
+}
+
+// deletePlainly deletes a key as an HTTP request does, and returns the reply that DEL would get.
+func (r *races) deletePlainly(through, key string) string {
+	result := r.c.Do(r.c.t.Context(), through, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}})
+	switch {
+	case result.Err != nil && NotApplied(result.Err):
+		return replyRefused
+	case result.Err != nil:
+		return "-UNCERTAIN " + result.Err.Error()
+	case result.Existed:
+		return "1"
+	}
+	return "0"
 }
 
 // step is the model of one key.
@@ -166,18 +182,27 @@ func (s *search) startRaces() workload {
 	return workload{clients: cs, verify: verify, verifyRemains: func() { clear(r.histories) }, check: r.check}
 }
 
-// Without faults, every reply must be definite, and a DEL must count what it has replaced.
+// Without faults, every reply must be definite, and a delete must know what it has replaced.
 func TestWritesThatRaceWithClaimsAreLinearizable(t *testing.T) {
 	t.Parallel()
 	const link = 2 * time.Millisecond
-	r := &races{spread: 4 * link, checksDeletes: true}
-	opts := Options{Timeout: 5 * time.Second, Transit: &Transit{Delay: link / 10, Jitter: link}}
+	r := &races{checksDeletes: true}
+	opts := Options{Timeout: 5 * time.Second, Transit: &Transit{Delay: link / 20, Jitter: link / 4}}
 	txnScenario(t, opts, func(_ *testing.T, c *txnCluster) {
 		r.c = c
 		c.Pass(8 * time.Second) // until the owners trust their own replicas
 		dice := rand.New(rand.NewPCG(c.Seed(), 9))
-		for i := range 300 {
+		for i := range 1000 {
+			slow := Transit{Jitter: oneOf(dice, link, 10*link)} // Its connections overtake each other.
+			for range 1 + dice.IntN(2) {
+				pair := dice.Perm(len(three))
+				c.Network().Transit(three[pair[0]], three[pair[1]], slow)
+			}
+			r.spread = oneOf(dice, 2*link, 5*link, 10*link)
 			r.run(fmt.Sprint("races/", i), dice, three)
+			for _, name := range three {
+				c.setLinks(name, *opts.Transit)
+			}
 		}
 	})
 	r.check(t)
