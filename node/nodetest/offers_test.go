@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,6 +145,56 @@ func TestOwnerDoesNotTrustACopyThatLacksItsOffer(t *testing.T) {
 		deleted := c.Do(t.Context(), "n1", &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(keys[0])}})
 		if deleted.Err != nil || !deleted.Existed {
 			t.Errorf("the delete has the error %v and Existed=%t, want nil and true", deleted.Err, deleted.Existed)
+		}
+	})
+}
+
+// pausingStore lets a test act between a read and its return.
+type pausingStore struct {
+	*store
+	afterGet *atomic.Pointer[func()] // It runs once.
+}
+
+func (s pausingStore) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
+	e, err := s.store.Get(ctx, key, dst)
+	if pause := s.afterGet.Swap(nil); pause != nil {
+		(*pause)()
+	}
+	return e, err
+}
+
+func TestClaimDoesNotPassADeleteThatHasReadItsKey(t *testing.T) {
+	t.Parallel()
+	Bubble(t, func(t *testing.T) {
+		c := newCheckedCluster(t, Options{Partitions: 16})
+		afterGet := map[string]*atomic.Pointer[func()]{}
+		c.wrapStore = func(s *store) kv.Store {
+			afterGet[s.name] = new(atomic.Pointer[func()])
+			return pausingStore{store: s, afterGet: afterGet[s.name]}
+		}
+		for _, name := range three {
+			c.Start(name)
+		}
+		c.AwaitSettled()
+		executor, others := c.someExecutor()
+		c.Pass(8 * time.Second)
+		owner := others[0]
+		keys := ownedBy(c.Cluster, owner, 2)
+
+		var writing sync.WaitGroup
+		afterGet[owner].Store(new(func() {
+			writing.Go(func() {
+				if reply := c.do(executor, "MSET", keys[0], "v", keys[1], "v"); reply != "OK" {
+					t.Errorf("MSET: %s", reply)
+				}
+			})
+			c.Pass(50 * time.Millisecond)
+		}))
+		deleted := c.Do(t.Context(), owner, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(keys[0])}})
+		must(t, deleted.Err)
+		writing.Wait()
+		if got := c.do(owner, "GET", keys[0]); deleted.Existed != (got == "nil") {
+			t.Errorf("the key holds %s after a delete with Existed=%t", got, deleted.Existed)
 		}
 	})
 }

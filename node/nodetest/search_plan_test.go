@@ -132,6 +132,10 @@ func (p *searchPlan) drawWorkloads(dice *rand.Rand) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(searchWorkloads)), needsEviction)
 	if p.options.damages || dice.IntN(2) == 0 {
 		p.workloads = someOf(dice, 3, names)
+		mayOffer := p.options.Replicas == 2 || p.options.Replicas == 3
+		if mayOffer && !p.runs("races") && dice.IntN(3) == 0 {
+			p.workloads = append(p.workloads, "races")
+		}
 		return
 	}
 	p.options.MaxMemory = 4 * cacheBytes
