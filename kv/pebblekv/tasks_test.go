@@ -167,6 +167,29 @@ func TestEveryTaskReportsAnUnknownError(t *testing.T) {
 	}
 }
 
+func TestClaimsThatCannotBeStoredAreReported(t *testing.T) {
+	t.Parallel()
+	const name = "storing of claims"
+	cfg := small("/store", vfs.NewMem())
+	cfg.pace.claimRound = time.Millisecond
+	disk := failDisk(&cfg)
+	s := openWaiting(t, cfg)
+	must(t, s.Close())
+	// An open store would replace an engine whose disk has failed, and that ends the task.
+	e, err := s.openEngine()
+	must(t, err)
+	w := work{engine: e, entries: someClaims(20)}
+
+	e.claims.turn <- struct{}{} // The claims wait until the disk fails.
+	must(t, w.apply(t.Context()))
+	disk.fail(errUnknown, "", errorfs.OpFileWrite)
+	<-e.claims.turn
+	awaitTrue(t, "the failure", func() bool { return isFailing(s, name) })
+
+	_ = e.close() // It repeats the error of the disk.
+	awaitTrue(t, "its end", func() bool { return !isFailing(s, name) })
+}
+
 func TestTableMergerReportsAnUnknownError(t *testing.T) {
 	t.Parallel()
 	if testing.Short() || raceEnabled {
