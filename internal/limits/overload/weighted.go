@@ -22,7 +22,7 @@ const (
 	// minWeight is the weight from which a call is weighed. Each further lane starts at four times the weight.
 	minWeight = 16
 	// scriptWeight is the least weight of a script, because it need not declare its keys.
-	scriptWeight = 128
+	scriptWeight = minWeight
 	// scriptLanes is the number of lanes among which scripts of equal weight are spread.
 	scriptLanes = 61
 
@@ -120,6 +120,8 @@ type weightedLane struct {
 	slowAt time.Time
 	// progressAt is when a call was last admitted, or has last ended.
 	progressAt time.Time
+	// quickAt is when a call has last succeeded in a quarter of its target.
+	quickAt time.Time
 }
 
 func newWeightedLane(outage func() bool) *weightedLane {
@@ -178,9 +180,10 @@ func (l *weightedLane) leave(t *Ticket, succeeded bool) {
 	}
 	ended := r.pending == 0
 	l.adjust(now)
-	if succeeded {
-		l.passStuck(now, now.Sub(t.began))
+	if succeeded && now.Sub(t.began) <= l.allowed(l.newest.target())/4 {
+		l.quickAt = now
 	}
+	l.passStuck(now)
 	l.dispatch(now)
 	if ended { // The next round must have the calls that a higher bound has admitted.
 		l.beginRound(now)
@@ -220,10 +223,10 @@ func (l *weightedLane) adjust(now time.Time) {
 	}
 }
 
-// passStuck applies rule 5 after a call has succeeded.
-func (l *weightedLane) passStuck(now time.Time, latency time.Duration) {
+// passStuck applies rule 5.
+func (l *weightedLane) passStuck(now time.Time) {
 	target := l.allowed(l.newest.target())
-	if latency > target/4 || now.Sub(l.round.began) <= target {
+	if now.Sub(l.quickAt) > target || now.Sub(l.round.began) <= target {
 		return
 	}
 	stuck := 0
@@ -264,6 +267,7 @@ func (l *weightedLane) admit(now time.Time, req *Request) Ticket { return l.ente
 // passStalled lets one call pass. During an outage, the calls in progress are probably stuck and not queued, so the
 // bound quadruples.
 func (l *weightedLane) passStalled(now time.Time) {
+	l.passStuck(now)
 	periods := int(now.Sub(l.progressAt) / max(silence, 2*l.newest.target()))
 	switch {
 	case periods > 0 && l.outage():

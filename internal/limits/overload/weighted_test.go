@@ -220,7 +220,7 @@ func TestQuickCallsPassStuckOnes(t *testing.T) {
 	}{
 		"one wide pipeline": {Work{Keys: 256}, 1},
 		"three pipelines":   {Work{Keys: 100}, 3},
-		"two scripts":       {Work{Keys: 2, Script: 7}, 2},
+		"twenty scripts":    {Work{Keys: 2, Script: 7}, 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateExecutor(t, &executor{perKey: 20 * time.Microsecond, distance: time.Millisecond}, func(t *testing.T, e *executor) {
