@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// This file decides when a conditional write is an offer (caspaxos/offer.go), and offer_round.go sends it.
+// This file decides when a conditional write is an offer (see package caspaxos), and offer_round.go sends it.
 //
 // An offer saves a round trip, but this node's replica stores it after another. That must not cost more:
 //
