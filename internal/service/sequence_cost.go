@@ -26,8 +26,9 @@ func (s *Session) worthSequence(parts []Part) bool {
 		return false
 	}
 	cost := s.separateCost(parts)
-	// The turns of a single batch become a transaction without a sequence.
-	manyTurns := cost.batches > 1 && s.worthTransaction(cost.turns, true)
+	// The turns of a single batch become a transaction without a sequence. On a single node, a sequence would save no round
+	// trip and little CPU time, but would delay other transactions.
+	manyTurns := cost.batches > 1 && s.worthTransaction(cost.turns, true) && !s.Transactions.SingleMember()
 	saves := manyTurns || cost.rounds >= sequenceRounds
 	if !saves || cost.rounds < len(parts)/partsPerRound || s.Transactions.Enabled() != nil {
 		return false

@@ -107,6 +107,12 @@ func (l *Layer) Lossy() bool { return l.cfg.Lossy }
 // Immediate reports whether plain operations wait for no replica and no disk, and so are far quicker than transactions.
 func (l *Layer) Immediate() bool { return l.node.Immediate() }
 
+// SingleMember reports whether the cluster has only one member.
+func (l *Layer) SingleMember() bool {
+	r := l.node.Ring()
+	return r != nil && len(r.Members()) == 1
+}
+
 // CountRequests adds operations that have just run atomically to the node's statistics of client requests.
 func (l *Layer) CountRequests(ops int, began time.Time) { l.node.CountRequests(ops, began) }
 

@@ -95,6 +95,16 @@ func TestSingleNodeInMemoryNeedsNoTransactionForItsOrder(t *testing.T) {
 	})
 }
 
+func TestShortMixedPipelineLeavesTheExecutorOfASingleNodeAlone(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: []string{"n1"}, Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		c.pipeline("n1", repeated("SET a# 1;GET b#;INCR c#", 4)...)
+		if commits := c.commits("n1"); commits > 0 {
+			t.Errorf("the pipeline took %d commits", commits)
+		}
+	})
+}
+
 func TestPipelinesLeaveTheReserveOfANearlyFullStoreAlone(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", fullStores, func(t *testing.T, c *txnCluster) {
