@@ -22,7 +22,7 @@ const (
 	// minWeight is the weight from which a call is weighed. Each further lane starts at four times the weight.
 	minWeight = 16
 	// scriptWeight is the least weight of a script, because it need not declare its keys.
-	scriptWeight = minWeight
+	scriptWeight = 64
 	// scriptLanes is the number of lanes among which scripts of equal weight are spread.
 	scriptLanes = 61
 
