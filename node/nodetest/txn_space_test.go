@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const storeBytes = 1 << 20
@@ -48,6 +50,25 @@ func (c *txnCluster) untilFull(command func(n int) []string) (n int) {
 	return n
 }
 
+// fillEveryStore adds small lists until no store has space for one. Stores with equal entries can differ in their free
+// memory, so a write may first reach a single replica, and then fails with another error than OOM.
+func (c *txnCluster) fillEveryStore() {
+	c.t.Helper()
+	for n, refusals := 0, 0; refusals < 2; n++ {
+		reply := c.do(three[n%3], pushes(fmt.Sprint("filler", n), 0, 1)...)
+		hasOtherCause := failed(reply) && !strings.Contains(reply, kv.ErrFull.Error())
+		switch {
+		case hasCode(reply, "OOM"):
+			refusals++
+			c.Pass(2 * time.Second)
+		case hasOtherCause, n > storeBytes/elementBytes:
+			c.t.Fatalf("filler %d: %s", n, reply)
+		default:
+			refusals = 0
+		}
+	}
+}
+
 func (c *txnCluster) awaitAccepted(args ...string) {
 	c.t.Helper()
 	err := c.await(compareEvery, func() error {
@@ -70,7 +91,7 @@ func TestQueueDrainsInAFullStore(t *testing.T) {
 		if length*elementBytes < storeBytes/2 {
 			t.Errorf("a store of %d bytes was full with %d bytes of elements", storeBytes, length*elementBytes)
 		}
-		c.untilFull(func(n int) []string { return pushes(fmt.Sprint("filler", n), 0, 1) })
+		c.fillEveryStore()
 		large := strings.Repeat("x", 16<<10)
 		for _, args := range [][]string{pushes("paged", 0, 2*step), {"MSETNX", "a", large, "b", large}} {
 			if reply := c.do("n2", args...); !hasCode(reply, "OOM") {
