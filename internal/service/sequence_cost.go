@@ -38,6 +38,12 @@ func (s *Session) worthSequence(parts []Part) bool {
 	return mostlyTurns || 2*cost.required >= len(parts) || s.Transactions.Spare(s.ctx, groupOf(parts))
 }
 
+// isShortSequence reports whether parts are a sequence only because of their turns. Their keys must then be as available
+// afterward as those of plain commands.
+func (s *Session) isShortSequence(parts []Part) bool {
+	return s.separateCost(parts).rounds < sequenceRounds
+}
+
 // pipelineCost is an estimate for running the parts of a pipeline separately.
 type pipelineCost struct {
 	rounds int

@@ -263,7 +263,7 @@ func (b *batch) include(ev *evaluation, r *session.Request) {
 		return
 	}
 
-	b.noteWritten(tx)
+	b.noteWritten(tx, r)
 	b.growth += ev.growth
 	if !r.Waits() && (b.deadline.IsZero() || r.Deadline.Before(b.deadline)) {
 		b.deadline = r.Deadline

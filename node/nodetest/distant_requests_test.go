@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
@@ -92,6 +93,49 @@ func TestReadFromOneReplicaNeedsNoExecutor(t *testing.T) {
 		}
 		if got, err := c.Get(others[0], "claimed", "quorum"); err == nil {
 			t.Errorf("a quorum read got %q", got)
+		}
+	})
+}
+
+func TestKeysOfAShortPipelineStayWritableWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		survivor := others[0]
+		commands, _ := shortPipeline("k")
+		c.pipeline(survivor, commands...)
+		c.Kill(executor)
+		c.Kill(others[1])
+		c.Pass(10 * time.Second) // until the survivor trusts its own replica again
+		ring := c.Node(survivor).Ring()
+		written := 0
+		for _, command := range commands {
+			key := command[1]
+			if ring.Members()[ring.Owner([]byte(key))].Name == survivor { // Other keys need a quorum read.
+				must(t, c.Put(survivor, key, "alone", "one"))
+				written++
+			}
+		}
+		if written == 0 {
+			t.Error("the survivor owns none of the keys")
+		}
+	})
+}
+
+func TestShortPipelineKeepsTheClaimsOfOtherTransactions(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		c.awaitNoClaims()
+		c.expect("OK", others[0], "MSET", "k0", "0", "k1", "0")
+		commands, _ := shortPipeline("k")
+		c.pipeline(others[0], commands...)
+		c.Pass(zoneRoundTrip) // The last replica stores the releases.
+		claimed, err := c.stored(0, claim.Is)
+		must(t, err)
+		slices.Sort(claimed)
+		if !slices.Equal(claimed, []string{"k0", "k1"}) {
+			t.Errorf("%q are claimed; want only the keys of the MSET", claimed)
 		}
 	})
 }

@@ -38,6 +38,8 @@ type Key struct {
 	Waker uint64
 	// WriteThrough is the last attempt that must store the key before it replies.
 	WriteThrough uint64
+	// Borrowed is the last batch that has claimed the key for a request that leaves no claims.
+	Borrowed uint64
 
 	// Private is zero unless the key is in the cache of a background run.
 	Private PrivateKey

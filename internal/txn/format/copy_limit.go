@@ -44,7 +44,7 @@ func (d *Decoder) largeValues() LargeValuesError {
 	return err
 }
 
-// copyLimits adds the section of a frame that has the limits of its requests. Release 0.14.0 does not read that far.
+// copyLimits adds the section of a frame that has the limits of its requests.
 func (e *Encoder) copyLimits(requests []Request) {
 	if !slices.ContainsFunc(requests, func(r Request) bool { return len(r.CopyLimit.Keys) > 0 }) {
 		return

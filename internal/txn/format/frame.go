@@ -44,6 +44,8 @@ type Request struct {
 	MaxReply int
 	// CopyLimit is zero unless its caller has a cheaper way to use large values.
 	CopyLimit CopyLimit
+	// LeavesNoClaims asks the executor to store and release the keys that it claims for the request before it replies.
+	LeavesNoClaims bool
 }
 
 // Timeout returns how long an origin waits for the frame's reply.
@@ -89,6 +91,9 @@ func (f *Frame) Encode(prefix []byte) []byte {
 		e.Uint(p.ID)
 		e.Int(p.Offset)
 	}
+	for i := range f.Requests { // Release 0.14.0 neither reads nor writes the rest.
+		e.Bool(f.Requests[i].LeavesNoClaims)
+	}
 	e.copyLimits(f.Requests)
 	return e
 }
@@ -132,6 +137,9 @@ func DecodeFrame(body []byte) (*Frame, error) {
 	}
 	for range d.Count() {
 		f.Parts = append(f.Parts, WantedPart{ID: d.Uint(), Offset: max(0, d.Int())})
+	}
+	for i := 0; i < len(f.Requests) && d.More(); i++ {
+		f.Requests[i].LeavesNoClaims = d.Bool()
 	}
 	d.copyLimits(f.Requests)
 	return f, d.Err()

@@ -83,12 +83,13 @@ func awaitEviction(ctx context.Context, err error, tries int) bool {
 func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 	c := &Call{
 		request: format.Request{
-			Program:    req.Program,
-			Args:       req.Args,
-			Group:      req.Group,
-			Watched:    req.Waiter != nil,
-			Extensible: req.Extensible,
-			CopyLimit:  req.CopyLimit,
+			Program:        req.Program,
+			Args:           req.Args,
+			Group:          req.Group,
+			Watched:        req.Waiter != nil,
+			Extensible:     req.Extensible,
+			CopyLimit:      req.CopyLimit,
+			LeavesNoClaims: req.LeavesNoClaims,
 		},
 		client:   o.client,
 		detour:   req.Detour,

@@ -41,6 +41,8 @@ type Request struct {
 	ReadOnly bool
 	// CopyLimit may be zero.
 	CopyLimit format.CopyLimit
+	// LeavesNoClaims is as in format.Request.
+	LeavesNoClaims bool
 }
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.
