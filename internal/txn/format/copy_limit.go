@@ -44,30 +44,21 @@ func (d *Decoder) largeValues() LargeValuesError {
 	return err
 }
 
-// copyLimits adds the section of a frame that has the limits of its requests.
-func (e *Encoder) copyLimits(requests []Request) {
-	if !slices.ContainsFunc(requests, func(r Request) bool { return len(r.CopyLimit.Keys) > 0 }) {
-		return
-	}
-	for i := range requests {
-		limit := &requests[i].CopyLimit
-		e.Int(limit.Bytes)
-		e.Int(len(limit.Keys))
-		for _, k := range limit.Keys {
-			e.Text(k.Name)
-			e.Int(k.Written)
-		}
+func (e *Encoder) copyLimit(limit *CopyLimit) {
+	e.Int(limit.Bytes)
+	e.Int(len(limit.Keys))
+	for _, k := range limit.Keys {
+		e.Text(k.Name)
+		e.Int(k.Written)
 	}
 }
 
-func (d *Decoder) copyLimits(requests []Request) {
-	for i := 0; i < len(requests) && d.More(); i++ {
-		limit := &requests[i].CopyLimit
-		limit.Bytes = d.Int()
-		count := d.Count()
-		limit.Keys = slices.Grow(limit.Keys, count)
-		for range count {
-			limit.Keys = append(limit.Keys, LimitedKey{Name: d.Text(), Written: d.Int()})
-		}
+func (d *Decoder) copyLimit() CopyLimit {
+	limit := CopyLimit{Bytes: d.Int()}
+	count := d.Count()
+	limit.Keys = slices.Grow(limit.Keys, count)
+	for range count {
+		limit.Keys = append(limit.Keys, LimitedKey{Name: d.Text(), Written: d.Int()})
 	}
+	return limit
 }

@@ -1,6 +1,9 @@
 package format
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Frame is what an origin sends to an executor. An origin has one frame in flight.
 type Frame struct {
@@ -91,12 +94,17 @@ func (f *Frame) Encode(prefix []byte) []byte {
 		e.Uint(p.ID)
 		e.Int(p.Offset)
 	}
-	for i := range f.Requests { // Release 0.14.0 neither reads nor writes the rest.
-		e.Bool(f.Requests[i].LeavesNoClaims)
+	if slices.ContainsFunc(f.Requests, hasOptions) { // Release 0.14.0 does not read that far.
+		for i := range f.Requests {
+			e.Bool(f.Requests[i].LeavesNoClaims)
+			e.copyLimit(&f.Requests[i].CopyLimit)
+		}
 	}
-	e.copyLimits(f.Requests)
 	return e
 }
+
+// hasOptions reports whether a request needs the last section of its frame.
+func hasOptions(r Request) bool { return r.LeavesNoClaims || len(r.CopyLimit.Keys) > 0 }
 
 // encodedBytes estimates the size of the message.
 func (f *Frame) encodedBytes() int {
@@ -140,8 +148,8 @@ func DecodeFrame(body []byte) (*Frame, error) {
 	}
 	for i := 0; i < len(f.Requests) && d.More(); i++ {
 		f.Requests[i].LeavesNoClaims = d.Bool()
+		f.Requests[i].CopyLimit = d.copyLimit()
 	}
-	d.copyLimits(f.Requests)
 	return f, d.Err()
 }
 

@@ -38,6 +38,7 @@ func TestFrameIsDecodedAsItWasEncoded(t *testing.T) {
 		Session: 7, Member: "n1", Token: 3, Number: 4, Acks: []uint64{5}, Cancels: []uint64{},
 		Requests: []Request{{
 			ID: 6, Left: 100 * time.Millisecond, Program: "p", Args: [][]byte{{'a'}}, Brief: true, MaxReply: 9, Group: 1<<63 | 5,
+			LeavesNoClaims: true,
 		}, {
 			ID: 7, Program: "q", Args: [][]byte{{'b'}}, CopyLimit: CopyLimit{Keys: []LimitedKey{{"a", 0}, {"b", 300}}, Bytes: 1 << 20},
 		}},
