@@ -29,6 +29,7 @@ type cluster struct {
 	ring      *thunder.Ring                 // cached by atOwner
 	etcd      map[int][]*etcdv3.Client      // by node; see dialEtcd
 	proxies   []net.Listener                // by node, if the links have a delay
+	held      map[fileVersion]mapping       // the files that are held in the page cache
 }
 
 // run starts a cluster, calls use once all nodes serve, and then removes the cluster.
@@ -124,6 +125,7 @@ func (c *cluster) startProcess(i int) (*exec.Cmd, error) {
 
 func (c *cluster) close() {
 	c.kill()
+	c.releaseFiles()
 	_ = os.RemoveAll(c.dir)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-var errNeedsLinux = errors.New("measuring CPU time needs Linux")
+var errNeedsLinux = errors.New("this measurement needs Linux")
 
 func cpuTime(int) (time.Duration, error) { return 0, errNeedsLinux }
 

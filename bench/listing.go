@@ -51,6 +51,7 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 // coldListing omits the listing from a start key, for which etcd would count a million keys.
 func (p *peers) coldListing(ctx context.Context, d *documents) error {
 	rows := slices.DeleteFunc(d.workloads(), func(w workload) bool { return w.name == fromStartRow })
+	rows = append(rows, workload{name: "GET from evicted files", do: client.get, clients: commandClients, depth: 1, evicted: true})
 	// The default cache is an eighth of the machine for each node. It would grow throughout the run.
 	ours := thunderdb(p.program, "RF=3, disk", 3, 3, "--store", "disk:DIR", "--disk-cache", "256MiB")
 	return p.compareDocuments(ctx, d, ours, rows, func([]*cluster, [][]string) error { return nil })

@@ -15,7 +15,11 @@ func (p *peers) singleRequests(ctx context.Context, both []*cluster, keys []stri
 		turns := make([]samples, len(both))
 		for range p.rounds {
 			for i, c := range both {
-				took, err := c.oneAtATime(ctx, w.do, keys, p.length)
+				var took samples
+				err := c.fromPageCache(func() (err error) {
+					took, err = c.oneAtATime(ctx, w.do, keys, p.length)
+					return err
+				})
 				if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
 					return fmt.Errorf("%s: %s: %w", c.name, w.name, err)
 				}

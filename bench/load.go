@@ -184,6 +184,7 @@ type workload struct {
 	do             operation
 	clients, depth int  // depth is the length of a pipeline
 	long           bool // it runs longFactor times as long on a system that compacts, to include that work
+	evicted        bool // each turn starts without the system's files in the page cache
 }
 
 const longFactor = 5
@@ -197,6 +198,14 @@ type throughput struct {
 
 // saturate runs a workload as fast as possible, and adds the result to t.
 func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, length time.Duration, t *throughput) error {
+	turn := func() error { return c.runTurn(ctx, shares, w, length, t) }
+	if w.evicted {
+		return c.fromDisk(turn)
+	}
+	return c.fromPageCache(turn)
+}
+
+func (c *cluster) runTurn(ctx context.Context, shares [][]string, w workload, length time.Duration, t *throughput) error {
 	if w.long && c.compacts {
 		length *= longFactor
 	}

@@ -17,10 +17,10 @@ type comparison struct {
 func (p *peers) besideRedis(ctx context.Context) error {
 	value := make([]byte, 100_000)                 // incompressible
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
-	largeWrites := workload{"writes of 100 KB", func(to client, _ context.Context, keys []string) error {
+	largeWrites := workload{name: "writes of 100 KB", do: func(to client, _ context.Context, keys []string) error {
 		_, err := to.(*respClient).Do("SET", "large"+keys[0], value[rand.IntN(1000):]) // neighboring values differ
 		return err
-	}, commandClients, 1, false}
+	}, clients: commandClients, depth: 1}
 	return p.sideBySide(ctx, "Redis",
 		comparison{"", thunderdb(p.program, "RF=1", 3, 1), redisCluster(), keyCount, workloads[:4]},
 		comparison{", owner-routed", ownerRouted(p.program), redisCluster(), keyCount, workloads[:2]},

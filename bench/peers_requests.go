@@ -20,11 +20,11 @@ const (
 )
 
 var workloads = [...]workload{
-	reads:           {"reads", client.get, connections, 1, false},
-	writes:          {"writes", client.put, connections, 1, true},
-	pipelinedReads:  {"reads, pipeline 16", client.get, connections, 16, false},
-	pipelinedWrites: {"writes, pipeline 16", client.put, connections, 16, true},
-	singleClient:    {"writes, 1 client", client.put, 1, 1, false},
+	reads:           {name: "reads", do: client.get, clients: connections, depth: 1},
+	writes:          {name: "writes", do: client.put, clients: connections, depth: 1, long: true},
+	pipelinedReads:  {name: "reads, pipeline 16", do: client.get, clients: connections, depth: 16},
+	pipelinedWrites: {name: "writes, pipeline 16", do: client.put, clients: connections, depth: 16, long: true},
+	singleClient:    {name: "writes, 1 client", do: client.put, clients: 1, depth: 1},
 }
 
 // requests measures reads and writes on each system in turn.

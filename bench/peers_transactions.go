@@ -30,7 +30,11 @@ func (p *peers) transactions(ctx context.Context) error {
 		// The rows take turns too, so that none finds its keys just used by its own last turn.
 		for _, row := range slices.Repeat(rows, p.rounds) {
 			for i, c := range both {
-				rate, err := row.measure(ctx, c, p.length)
+				var rate float64
+				err := c.fromPageCache(func() (err error) {
+					rate, err = row.measure(ctx, c, p.length)
+					return err
+				})
 				if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
 					return fmt.Errorf("%s: %s: %w", c.name, row.name, err)
 				}

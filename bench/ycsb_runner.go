@@ -75,7 +75,8 @@ func (r *ycsbRunner) takeTurn(ctx context.Context, step ycsbStep, drive func(ste
 			db := &checkedRows{store, &r.keys}
 			steps = append(steps, func() error { return step(threadCtx, db) })
 		}
-		return r.measure(func() (float64, error) { return drive(func(thread int) error { return steps[thread]() }) })
+		turn := func() (float64, error) { return drive(func(thread int) error { return steps[thread]() }) }
+		return r.cluster.fromPageCache(func() error { return r.measure(turn) })
 	})
 	if err != nil {
 		return err
