@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/stack"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -57,7 +58,10 @@ func (b *scanBatch) help(ctx context.Context) {
 			break
 		}
 		held += scanHelperMemory
-		helpers.Go(func() { b.work(ctx) })
+		helpers.Go(func() {
+			stack.GrowForStore()
+			b.work(ctx)
+		})
 	}
 	helpers.Wait()
 	memory.Release(held)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/stack"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -145,7 +146,10 @@ func (q *quorumRead) askSelf(ctx context.Context, read replicaRead, dst []byte) 
 		return
 	}
 	read.Results[0] = kv.Result{} // The caller may reuse dst before the store answers.
-	q.inBackground(read, func() { c.Replica.Serve(ctx, &read.Call) })
+	q.inBackground(read, func() {
+		stack.GrowForStore()
+		c.Replica.Serve(ctx, &read.Call)
+	})
 }
 
 // askAndWait calls another node on the reader's goroutine. When it is time to hedge, it moves the call to

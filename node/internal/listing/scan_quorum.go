@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/stack"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -122,7 +123,7 @@ func (q *quorumScan) start(ctx context.Context, wanted role) {
 		}
 		q.running++
 		q.ls.Self.Background.Go(func() {
-			growStack(0)
+			stack.GrowForStore()
 			release := sleep.ForSlot(ctx, q.slots, slotPatience)
 			defer release()
 			page, err := q.ls.scanMember(ctx, &q.members[at], q.plan.requestFor(at))

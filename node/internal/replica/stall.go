@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/stack"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -138,6 +139,7 @@ func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do fu
 	done := make(chan struct{})
 	d.background.Go(func() {
 		defer close(done)
+		stack.GrowForStore()
 		do()
 	})
 	timer := time.NewTimer(Patience)
