@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
 	"net/http"
 	"net/url"
 	"strconv"
+
+	jsonv2 "github.com/go-json-experiment/json"
 
 	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
@@ -98,7 +101,15 @@ func (ignoredError) Unwrap() error { return ErrUnsupported }
 // getPage returns the page of a listing that q asks for.
 func getPage[T any](ctx context.Context, c *Client, q url.Values) (*T, error) {
 	what := fmt.Sprintf("list keys %q", q.Get("prefix"))
-	return getJSON[T](ctx, c, what, "/v1/keys", q.Encode())
+	return requestDecoded[T](ctx, c, what, &request{method: http.MethodGet, path: "/v1/keys", query: q.Encode()}, unmarshalPage)
+}
+
+// unmarshalPage uses the next version of encoding/json, because decoding is most of the client's work for a listing.
+func unmarshalPage(body []byte, page any) error {
+	if err := jsonv2.Unmarshal(body, page); err != nil {
+		return errors.New(err.Error()) // It may match io.ErrUnexpectedEOF, which would blame the connection.
+	}
+	return nil
 }
 
 // check returns an error if the page that was requested with q has the wrong direction, or would make its listing endless.
@@ -118,6 +129,10 @@ func getJSON[T any](ctx context.Context, c *Client, what, path, query string) (*
 }
 
 func requestJSON[T any](ctx context.Context, c *Client, what string, r *request) (*T, error) {
+	return requestDecoded[T](ctx, c, what, r, json.Unmarshal)
+}
+
+func requestDecoded[T any](ctx context.Context, c *Client, what string, r *request, unmarshal func([]byte, any) error) (*T, error) {
 	var doc *T
 	var decodeErr error // Another attempt would not help, unless the response was truncated.
 	err := c.send(ctx, r, func(resp *http.Response) error {
@@ -126,8 +141,8 @@ func requestJSON[T any](ctx context.Context, c *Client, what string, r *request)
 			return err
 		}
 		doc = new(T)
-		decodeErr = json.Unmarshal(body, doc)
-		if decodeErr != nil { // Otherwise Unmarshal has validated the body, which is most of its work.
+		decodeErr = unmarshal(body, doc)
+		if decodeErr != nil { // Otherwise unmarshal has validated the body, which is most of its work.
 			return checkWhole(resp, body)
 		}
 		return nil
