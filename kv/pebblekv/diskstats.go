@@ -14,8 +14,8 @@ const getCategory = "pebble-get"
 type lookupCounts struct {
 	// A miss counts when Pebble is asked, because one read may try the entry cache several times.
 	hits, misses atomic.Int64
-	// writerMissBytes is what writers have read from files to find the entries that they replace.
-	writerMissBytes atomic.Int64
+	// finderMissBytes is what finders have read from files.
+	finderMissBytes atomic.Int64
 	// prefetched counts the entries that were cached only for a lookup that is yet to come.
 	prefetched atomic.Int64
 }
@@ -48,7 +48,7 @@ func (e *engine) diskStats() diskstats.Report {
 	report := diskstats.Report{
 		EntryHits:         e.cached.lookups.hits.Load(),
 		EntryMisses:       e.cached.lookups.misses.Load(),
-		BlockMissBytes:    e.cached.lookups.writerMissBytes.Load(),
+		BlockMissBytes:    e.cached.lookups.finderMissBytes.Load(),
 		CompactionDebt:    int64(m.Compact.EstimatedDebt),
 		ReadAmplification: m.ReadAmp(),
 	}

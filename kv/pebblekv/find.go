@@ -2,7 +2,9 @@ package pebblekv
 
 import (
 	"cmp"
+	"errors"
 	"io"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -31,6 +33,44 @@ func (e *engine) lookUpFiltered(stored []byte) (data []byte, closer io.Closer, e
 	}
 	return data, it, nil
 }
+
+// lookUpForRead is lookUp for a key that may or may not exist. It uses the filters while missing keys are common. For a key
+// that exists, that would search every level, and read an outdated entry from each that has one.
+func (e *engine) lookUpForRead(stored []byte, buffer *[maxRow]byte) (data []byte, closer io.Closer, err error) {
+	if _, exists := e.cached.head(stored[entryHeader:], buffer); exists {
+		return e.lookUp(stored)
+	}
+	if e.missing.areCommon() {
+		data, closer, err = e.lookUpFiltered(stored)
+	} else {
+		data, closer, err = e.lookUp(stored)
+	}
+	e.missing.record(errors.Is(err, pebble.ErrNotFound))
+	return data, closer, err
+}
+
+const (
+	// A missing key outweighs missingWeight keys that exist, because the filters save about that many times what they cost.
+	missingWeight   = 4
+	maxMissingScore = 8 * missingWeight
+)
+
+// missingKeys tracks how many recent reads of uncached keys have found nothing. It is safe for concurrent use.
+type missingKeys struct {
+	score atomic.Int32 // Concurrent updates may be lost, which only delays a change.
+}
+
+func (m *missingKeys) record(isMissing bool) {
+	score := m.score.Load()
+	switch {
+	case isMissing:
+		m.score.Store(min(score+missingWeight, maxMissingScore))
+	case score > 0:
+		m.score.Store(score - 1)
+	}
+}
+
+func (m *missingKeys) areCommon() bool { return m.score.Load() > 0 }
 
 // finder looks up the entries that writers replace.
 //
@@ -64,7 +104,7 @@ func (f finder) missBytes() int64 {
 
 // Close implements io.Closer, and never fails.
 func (f finder) Close() error {
-	f.e.cached.lookups.writerMissBytes.Add(f.missBytes())
+	f.e.cached.lookups.finderMissBytes.Add(f.missBytes())
 	f.e.meter.prompt.finish(f.it)
 	return nil
 }

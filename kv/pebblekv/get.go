@@ -104,6 +104,9 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		e.cached.lookups.countHit()
 		return e.copyOut(cached.Entry, dst)
 	}
+	if e.cached.absent.has(key) {
+		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
+	}
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {
 		return kv.Entry{}, err
@@ -111,8 +114,9 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	defer e.largeReads.Leave(expected)
 	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
 	e.cached.lookups.misses.Add(1)
-	data, closer, err := e.lookUp(room.key)
+	data, closer, err := e.lookUpForRead(room.key, &room.row)
 	if errors.Is(err, pebble.ErrNotFound) {
+		e.cached.absent.add(key)
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
 	if err != nil {

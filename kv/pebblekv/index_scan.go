@@ -252,6 +252,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 	}
 	defer e.largeReads.Leave(expected)
 	e.cached.lookups.misses.Add(1)
+	viewNumber := e.views.Add(1)
 	data, closer, err := e.lookUp(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.
@@ -269,6 +270,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		return err
 	}
 	entry.Key = key
+	e.offerHead(&entry, viewNumber)
 	use(&entry)
 	return nil
 }

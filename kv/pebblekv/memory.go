@@ -14,8 +14,8 @@ import (
 // cacheMemory shares Options.CacheBytes between Pebble's block cache and the [entryCache]. All of it belongs
 // to the block cache at first, and the entry cache borrows what it uses.
 //
-// Pebble also charges its memtables to the block cache. They would take all of a small one, so that even filters were read
-// from files. So the block cache grows with the memtables, by what two of them take beyond a quarter of its size.
+// Pebble also charges its memtables to the block cache, although they have a budget of their own. So the block cache grows
+// with the memtables, by up to the size of the two that a store usually has.
 type cacheMemory struct {
 	blocks   *pebble.Cache
 	size     int64         // Options.CacheBytes
@@ -38,7 +38,7 @@ const borrowSteps = 256
 const dataPerIndex = 64
 
 func newCacheMemory(bytes, memTable int64) *cacheMemory {
-	exempt := max(0, 2*memTable-bytes/4)
+	exempt := 2 * memTable // One memtable is active, and one is being flushed or kept for reuse.
 	m := &cacheMemory{blocks: newBlockCache(bytes + exempt), size: bytes, exempt: exempt, changed: make(chan struct{}, 1)}
 	m.releaseUnused = m.blocks.Reserve(int(exempt))
 	return m
@@ -83,9 +83,10 @@ func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
 		m.signal()
 	}
 	return entryCache{
-		heads: keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
-		rows:  newRowCache(size/rowShare, rowsAllocated),
-		stale: new(atomic.Pointer[stalePartitions]),
+		heads:  keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
+		rows:   newRowCache(size/rowShare, rowsAllocated),
+		absent: &absentKeys{hash: hash},
+		stale:  new(atomic.Pointer[stalePartitions]),
 
 		lookups: new(lookupCounts),
 	}
@@ -115,8 +116,8 @@ func (m *cacheMemory) signal() {
 	}
 }
 
-// headLimit returns how many bytes entryCache.heads may use. Pebble charges its memtables to the block cache.
-// The rest must hold the SSTables' filters and indexes, or every miss would read several large blocks.
+// headLimit returns how many bytes entryCache.heads may use. The block cache must keep enough for the memtables
+// that are not exempt, and for the SSTables' filters and indexes. Otherwise every miss would read several large blocks.
 func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 	const filterBytes = 2 * filterBits / 8 // per entry, assuming that it appears in two levels
 	size := m.size
@@ -127,13 +128,11 @@ func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 // limitHeads adjusts the size limit of entryCache.heads to the current size of the database and its memtables.
 func (e *engine) limitHeads(metrics *pebble.Metrics) {
 	memTables := metrics.MemTable
-	usual := 2 * e.memTableBytes(e.room.total()) // One memtable is active, and one is being flushed or kept for reuse.
 	current := int64(memTables.Size + memTables.ZombieSize)
 	e.memory.allowFor(current)
-	reserved := max(usual, current)
 	stored := e.ledger.load()
 	e.memory.entries.Store(stored.entries)
-	e.cached.heads.SetLimit(e.memory.headLimit(reserved, stored))
+	e.cached.heads.SetLimit(e.memory.headLimit(current, stored))
 }
 
 // followMemTables updates what depends on the memtables whenever that is signaled, until the engine stops.

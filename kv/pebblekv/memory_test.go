@@ -32,6 +32,19 @@ func TestHeadsLeaveMemoryForFiltersAndMemtables(t *testing.T) {
 	}
 }
 
+func TestUsualMemtablesTakeNothingFromTheCache(t *testing.T) {
+	t.Parallel()
+	const cache, memTable = 256 << 20, 32 << 20
+	m := newCacheMemory(cache, memTable)
+	defer m.blocks.Unref()
+	if with, without := m.headLimit(2*memTable, counts{}), m.headLimit(0, counts{}); with != without {
+		t.Errorf("two memtables lower the limit of the heads from %d to %d bytes", without, with)
+	}
+	if got := m.blocks.MaxSize(); got != cache+2*memTable {
+		t.Errorf("the block cache has %d bytes for itself and two memtables", got)
+	}
+}
+
 func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, crashConfig(vfs.NewMem()))
@@ -45,8 +58,8 @@ func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
 		defer e.memory.mu.Unlock()
 		return int64(len(e.memory.releases)) * e.cache / borrowSteps
 	}
-	if got := reserved(); got < e.cache/10 || got > e.cache*3/4 {
-		t.Errorf("the heads have reserved %d bytes of a cache of %d, of which memtables take a quarter", got, e.cache)
+	if got := reserved(); got < e.cache/10 || got > e.cache*7/8 {
+		t.Errorf("the heads have reserved %d bytes of a cache of %d, of which an eighth must remain for blocks", got, e.cache)
 	}
 	e.cached.clear()
 	if got := reserved(); got != 0 {

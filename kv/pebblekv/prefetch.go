@@ -3,9 +3,12 @@ package pebblekv
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"sync"
 	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -100,7 +103,7 @@ func (e *engine) prefetch(ctx context.Context, count, valueBytes int, key func(i
 // value that has been found, or 0.
 func waveLen(loads []keyLoad, valueBytes, largest int) int {
 	for i, l := range loads {
-		if l.use.NeedsValue() {
+		if l.use.CountsValue() {
 			valueBytes -= cmp.Or(largest, l.bytes)
 		}
 		if valueBytes <= 0 {
@@ -162,7 +165,7 @@ type keyLoad struct {
 	use        derived.Use
 	partition  int
 	bytes      int // a cautious estimate of its entry's size
-	valueBytes int // the size of the value that was read, if the caller needs that
+	valueBytes int // the size of the value that was read, if the caller counts that
 }
 
 // planWindow returns the uncached ones among the first keys, and how many keys that covers.
@@ -198,7 +201,7 @@ func (e *engine) isCached(key []byte, use derived.Use, buffer *[maxRow]byte) (fo
 	} else {
 		_, found = e.cached.head(key, buffer)
 	}
-	return found
+	return found || e.cached.absent.has(key)
 }
 
 // cautiousSize estimates the size of an entry, which shows only once it is in memory. It assumes that the other entries of
@@ -217,7 +220,7 @@ func (e *engine) cautiousSize(l *keyLoad, total counts) int {
 
 // warm reads one entry as its caller will. It adds the entry to the entry cache if the caller would.
 func (e *engine) warm(ctx context.Context, l *keyLoad) {
-	keeps := l.use != derived.LookUpVersion && l.use != derived.LookUpValue
+	keeps := !l.use.IsLookUp()
 	if keeps {
 		parts, err := e.readLock(ctx, l.key)
 		if err != nil {
@@ -238,6 +241,9 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 		lookUp = e.lookUpFiltered
 	}
 	data, closer, err := lookUp(room.key)
+	if keeps && errors.Is(err, pebble.ErrNotFound) {
+		e.cached.absent.add(l.key)
+	}
 	if err != nil {
 		return
 	}
@@ -247,7 +253,7 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 	if err != nil {
 		return
 	}
-	if l.use.NeedsValue() {
+	if l.use.CountsValue() {
 		l.valueBytes = len(entry.Value)
 	}
 	if !keeps {

@@ -264,10 +264,12 @@ func TestPrefetchStopsAtTheCallersBytes(t *testing.T) {
 			for _, e := range entries {
 				s.engine.largeReads.Record(e.Key, 0) // A restart forgets the sizes.
 			}
-			keys := keysFor(entries[test.firstKey:], derived.LookUpValue)
-			covered := indexes{s.Store}.Prefetch(t.Context(), large, pageBytes, keys)
-			if covered != test.want {
-				t.Errorf("the prefetch covers %d keys, want %d", covered, test.want)
+			for _, use := range []derived.Use{derived.LookUpValue, derived.LookUpSize} {
+				s.engine.waits.score.Store(maxScore)
+				covered := indexes{s.Store}.Prefetch(t.Context(), large, pageBytes, keysFor(entries[test.firstKey:], use))
+				if covered != test.want {
+					t.Errorf("the prefetch for the use %d covers %d keys, want %d", use, covered, test.want)
+				}
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
@@ -76,7 +77,6 @@ func (e *engine) viewFrom(from []byte) (view, error) {
 // written since v was created. It returns the key at which to continue, or nil.
 func (e *engine) preloadView(v view) (next []byte) {
 	defer e.meter.paced.finish(v.Iterator) // An error only ends the preload.
-	var data []byte
 	count := 0
 	for ok := v.First(); ok; ok = v.Next() {
 		if count == preloadKeys {
@@ -87,15 +87,24 @@ func (e *engine) preloadView(v view) (next []byte) {
 		if err != nil {
 			return nil
 		}
-		lock := &e.stripes[e.stripe(entry.Key)]
-		if !lock.parts.TryAcquire(1) {
-			continue
-		}
-		if lock.lastView < v.number {
-			data = appendHead(data[:0], &entry)
-			e.cached.heads.Offer(entry.Key, data)
-		}
-		lock.parts.Release(1)
+		e.offerHead(&entry, v.number)
 	}
 	return nil
+}
+
+// offerHead caches the head of an entry that was read without its key's lock, if there is free space. It evicts nothing, so
+// a long scan cannot displace the keys that clients use. The caller must have incremented e.views to viewNumber before its
+// read. If the key may have been written since, nothing is cached.
+func (e *engine) offerHead(entry *kv.Entry, viewNumber uint64) {
+	lock := &e.stripes[e.stripe(entry.Key)]
+	if !lock.parts.TryAcquire(1) {
+		return
+	}
+	defer lock.parts.Release(1)
+	if lock.lastView >= viewNumber {
+		return
+	}
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	e.cached.heads.Offer(entry.Key, appendHead(room.row[:0], entry))
 }

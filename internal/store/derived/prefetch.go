@@ -15,16 +15,23 @@ const (
 	GetValue
 	LookUpVersion // See [KeyIndex.Lookup].
 	LookUpValue
-	Replace // A writer needs the version that it replaces.
+	LookUpSize // It is LookUpVersion for an entry whose value counts toward the caller's limit.
+	Replace    // A writer needs the version that it replaces.
 )
 
 // NeedsValue reports whether the caller takes the entry's value.
 func (u Use) NeedsValue() bool { return u == GetValue || u == LookUpValue }
 
+// CountsValue reports whether the size of the entry's value counts toward the caller's limit.
+func (u Use) CountsValue() bool { return u.NeedsValue() || u == LookUpSize }
+
+// IsLookUp reports whether the caller will use [KeyIndex.Lookup].
+func (u Use) IsLookUp() bool { return u == LookUpVersion || u == LookUpValue || u == LookUpSize }
+
 // Prefetcher is a store whose disk serves many reads at once. It is safe for concurrent use.
 type Prefetcher interface {
 	// Prefetch reads the first of count keys into the store's caches, concurrently, unless lookups are fast anyway. It stops
-	// when the values that the caller needs have about valueBytes. It returns for how many keys it need not be called
+	// when the values that the caller counts have about valueBytes. It returns for how many keys it need not be called
 	// again, which is at least one. It affects only speed, and leaves all errors to the reads that follow. The keys are not
 	// used after it returns.
 	Prefetch(ctx context.Context, count, valueBytes int, key func(i int) ([]byte, Use)) (covered int)

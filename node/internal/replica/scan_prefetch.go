@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -40,12 +41,19 @@ func (c *collector) prefetchNext(ctx context.Context) {
 	if q.prefetched == 0 {
 		keys := q.keys[:min(len(q.keys), max(1, c.req.Limit-c.examined+1))]
 		bytesLeft := min(c.values.limit.sent-c.size.sent, c.values.limit.listed-c.size.listed)
-		use := derived.LookUpVersion
-		if c.req.Values { // A value that is not sent counts against the page too, and shares its block with the key.
-			use = derived.LookUpValue
-		}
-		q.prefetched = c.prefetcher.Prefetch(ctx, len(keys), bytesLeft, func(i int) ([]byte, derived.Use) { return keys[i], use })
+		q.prefetched = c.prefetcher.Prefetch(ctx, len(keys), bytesLeft, func(i int) ([]byte, derived.Use) { return keys[i], c.useOf(keys[i]) })
 	}
 	q.keys = q.keys[1:]
 	q.prefetched--
+}
+
+// useOf returns what the page needs of a key's entry.
+func (c *collector) useOf(key []byte) derived.Use {
+	switch {
+	case !c.req.Values:
+		return derived.LookUpVersion
+	case c.values.sends(kv.Partition(key, c.partitions)):
+		return derived.LookUpValue
+	}
+	return derived.LookUpSize // Another replica sends the value.
 }
