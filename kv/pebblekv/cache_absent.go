@@ -58,3 +58,12 @@ func (a *absentKeys) remove(key []byte) {
 		s.isUsed = false
 	}
 }
+
+func (a *absentKeys) clear() {
+	for i := range a.slots {
+		s := &a.slots[i]
+		s.mu.Lock()
+		s.isUsed = false
+		s.mu.Unlock()
+	}
+}

@@ -39,8 +39,11 @@ func TestInsertDoesNotRepeatTheSearchOfItsPrefetch(t *testing.T) {
 		t.Error("the key would be prefetched again")
 	}
 	must(t, s.Apply(t.Context(), added, nil))
-	if searches := s.engine.diskStats().EntryMisses; searches != 0 {
-		t.Errorf("the insert has searched Pebble %d times", searches)
+	if unused := s.engine.cached.lookups.prefetched.Load(); unused != 0 {
+		t.Error("the insert has not used the prefetch")
+	}
+	if stats := s.engine.diskStats(); stats.EntryHits != 0 || stats.EntryMisses != 1 {
+		t.Errorf("the cache reports %d hits and %d misses, want only one miss", stats.EntryHits, stats.EntryMisses)
 	}
 }
 
@@ -52,11 +55,11 @@ func TestKeyThatWasMissingIsFoundAfterItsHeadIsEvicted(t *testing.T) {
 	wantMissing(t, s.Store, added.Key)
 	must(t, put(s.Store, added))
 
-	s.engine.cached.clear()
+	s.engine.cached.remove(added.Key)
 	older := added
 	older.Version.Time--
 	must(t, put(s.Store, older))
-	s.engine.cached.clear()
+	s.engine.cached.remove(added.Key)
 	if got, err := s.Get(t.Context(), added.Key, nil); err != nil || got.Version != added.Version {
 		t.Errorf("got the version %v and %v, want %v", got.Version, err, added.Version)
 	}
@@ -73,6 +76,18 @@ func TestMissingKeyHidesNoKeyWithTheSameHash(t *testing.T) {
 	s.now.Load().engine.cached.clear()
 	wantMissing(t, s, wideEntry(2, 10).Key)
 	if _, err := s.Get(t.Context(), stored.Key, nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestClearedCacheForgetsMissingKeys(t *testing.T) {
+	t.Parallel()
+	s := openCold(t, 1, coldEntries(10))
+	e := wideEntry(10, 10)
+	wantMissing(t, s.Store, e.Key)
+	must(t, s.engine.db.Set(appendEntryKey(nil, 0, e.Key), kv.AppendEntry(nil, &e), nil)) // Damage has revived it.
+	s.engine.cached.clear()
+	if _, err := s.Get(t.Context(), e.Key, nil); err != nil {
 		t.Error(err)
 	}
 }

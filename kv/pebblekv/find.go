@@ -35,7 +35,7 @@ func (e *engine) lookUpFiltered(stored []byte) (data []byte, closer io.Closer, e
 }
 
 // lookUpForRead is lookUp for a key that may or may not exist. It uses the filters while missing keys are common. For a key
-// that exists, that would search every level, and read an outdated entry from each that has one.
+// that exists, a filtered lookup would search every level, and read an outdated entry from each that has one.
 func (e *engine) lookUpForRead(stored []byte, buffer *[maxRow]byte) (data []byte, closer io.Closer, err error) {
 	if _, exists := e.cached.head(stored[entryHeader:], buffer); exists {
 		return e.lookUp(stored)
@@ -72,10 +72,10 @@ func (m *missingKeys) record(isMissing bool) {
 
 func (m *missingKeys) areCommon() bool { return m.score.Load() > 0 }
 
-// finder looks up the entries that writers replace.
+// finder looks up keys that are often missing, such as those of writes.
 //
 // It uses an iterator because Pebble's Get skips the Bloom filters of the last level. Get would therefore read
-// an SSTable block for each new key, and most keys looked up here are new.
+// an SSTable block for each missing key.
 type finder struct {
 	e  *engine
 	it *pebble.Iterator

@@ -105,6 +105,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return e.copyOut(cached.Entry, dst)
 	}
 	if e.cached.absent.has(key) {
+		e.cached.lookups.countHit()
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
 	expected := e.largeReads.Expected(key)

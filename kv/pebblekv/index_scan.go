@@ -246,13 +246,18 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		use(new(c.entryFor(key)))
 		return nil
 	}
+	return e.withStoredEntry(ctx, partition, stored, use)
+}
+
+// withStoredEntry is withEntry for Pebble's entry, which a waiting claim may hide.
+func (e *engine) withStoredEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
+	key := stored[entryHeader:]
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {
 		return err
 	}
 	defer e.largeReads.Leave(expected)
 	e.cached.lookups.misses.Add(1)
-	viewNumber := e.views.Add(1)
 	data, closer, err := e.lookUp(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.
@@ -270,7 +275,6 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		return err
 	}
 	entry.Key = key
-	e.offerHead(&entry, viewNumber)
 	use(&entry)
 	return nil
 }

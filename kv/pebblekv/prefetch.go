@@ -218,7 +218,7 @@ func (e *engine) cautiousSize(l *keyLoad, total counts) int {
 	return int(min(e.largeBytes(), max(average, partition.Bytes-(partition.Entries-1)*average)))
 }
 
-// warm reads one entry as its caller will. It adds the entry to the entry cache if the caller would.
+// warm reads one entry as its caller will. For a get or a write, it adds the result to the entry cache.
 func (e *engine) warm(ctx context.Context, l *keyLoad) {
 	keeps := !l.use.IsLookUp()
 	if keeps {
@@ -243,6 +243,7 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 	data, closer, err := lookUp(room.key)
 	if keeps && errors.Is(err, pebble.ErrNotFound) {
 		e.cached.absent.add(l.key)
+		e.countPrefetched(l, &room.row)
 	}
 	if err != nil {
 		return
@@ -264,7 +265,12 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 		data = nil // The value is about to be replaced.
 	}
 	e.cached.put(&entry, data, &room.row)
-	if e.isCached(l.key, l.use, &room.row) {
+	e.countPrefetched(l, &room.row)
+}
+
+// countPrefetched makes the caller's lookup count as a miss, if the cache will answer it.
+func (e *engine) countPrefetched(l *keyLoad, buffer *[maxRow]byte) {
+	if e.isCached(l.key, l.use, buffer) {
 		e.cached.lookups.prefetched.Add(1)
 	}
 }

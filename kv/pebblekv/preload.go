@@ -92,7 +92,7 @@ func (e *engine) preloadView(v view) (next []byte) {
 	return nil
 }
 
-// offerHead caches the head of an entry that was read without its key's lock, if there is free space. It evicts nothing, so
+// offerHead caches the head of an entry that was read without its key's lock, if there is free space. It evicts no other head, so
 // a long scan cannot displace the keys that clients use. The caller must have incremented e.views to viewNumber before its
 // read. If the key may have been written since, nothing is cached.
 func (e *engine) offerHead(entry *kv.Entry, viewNumber uint64) {

@@ -15,7 +15,7 @@ const (
 	GetValue
 	LookUpVersion // See [KeyIndex.Lookup].
 	LookUpValue
-	LookUpSize // It is LookUpVersion for an entry whose value counts toward the caller's limit.
+	LookUpSize // Like LookUpVersion, but the value's size counts toward the caller's limit.
 	Replace    // A writer needs the version that it replaces.
 )
 
