@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +51,9 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 
 // coldListing omits the listing from a start key, for which etcd would count a million keys.
 func (p *peers) coldListing(ctx context.Context, d *documents) error {
+	if os.Geteuid() != 0 {
+		return errors.New("evicting the file that etcd has mapped needs root")
+	}
 	rows := slices.DeleteFunc(d.workloads(), func(w workload) bool { return w.name == fromStartRow })
 	rows = append(rows, workload{name: "GET from evicted files", do: client.get, clients: commandClients, depth: 1, evicted: true})
 	// The default cache is an eighth of the machine for each node. It would grow throughout the run.

@@ -25,8 +25,8 @@ type fileVersion struct {
 	size int64
 }
 
-// fromPageCache runs a turn with the files of all nodes in the page cache, and fails if they read from the disk. It only
-// runs the turn for a system that has no such files, or not the memory for them.
+// fromPageCache runs a turn with the files of all nodes in the page cache, and fails if they read from the disk. It does
+// neither for a system without data files, or with a memory limit.
 func (c *cluster) fromPageCache(turn func() error) error {
 	if !c.compacts || c.memoryLimit > 0 {
 		return turn()
@@ -59,7 +59,11 @@ func (c *cluster) dataFiles() (files []fileVersion, _ error) {
 	if c.ours() {
 		pattern = "pebble/*.sst"
 	}
-	paths, err := filepath.Glob(filepath.Join(c.dir, "data*", pattern))
+	dir, err := filepath.EvalSymlinks(c.dir) // The kernel names mapped files by their real paths.
+	if err != nil {
+		return nil, err
+	}
+	paths, err := filepath.Glob(filepath.Join(dir, "data*", pattern))
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +125,7 @@ func (c *cluster) evictFiles() error {
 	}
 	for _, cmd := range c.processes {
 		if err := pageOut(cmd.Process.Pid, files); err != nil {
-			return fmt.Errorf("evict the files that a node has mapped, which needs root: %w", err)
+			return fmt.Errorf("evict the files that a node has mapped: %w", err)
 		}
 	}
 	for _, file := range files {
