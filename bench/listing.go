@@ -95,13 +95,16 @@ func (p *peers) compareDocuments(ctx context.Context, d *documents, ours *system
 // cache and a mapped file both do that.
 func warmUp(ctx context.Context, s side, turn time.Duration) error {
 	const maxTurns = 30
+	if err := s.cluster.holdFiles(); err != nil {
+		return err
+	}
 	for range maxTurns {
 		before, err := s.cluster.pageFaults()
 		if err != nil {
 			return err
 		}
 		var done throughput
-		if err := s.cluster.saturate(ctx, s.shares, s.workload, turn, &done); err != nil {
+		if err := s.cluster.runTurn(ctx, s.shares, s.workload, turn, &done); err != nil {
 			return fmt.Errorf("warm up %s: %w", s.cluster.name, err)
 		}
 		after, err := s.cluster.pageFaults()

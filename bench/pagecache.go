@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 
@@ -16,7 +17,7 @@ import (
 // file, and ThunderDB does not. So each turn puts the files of both into the same state, and checks that it has held.
 
 // strayBytes is how much the nodes may read from the disk in a turn that should read nothing. They read some of the
-// file system's metadata when they create files, and the parts of their programs that run for the first time.
+// file system's metadata when they create files.
 const strayBytes = 2 * mib
 
 // fileVersion identifies the content of a file that is immutable, or is only changed in place and extended.
@@ -82,12 +83,30 @@ func (c *cluster) dataFiles() (files []fileVersion, _ error) {
 	return files, nil
 }
 
-// holdFiles reads the current data files into the page cache, and maps them so that they stay there.
+func (c *cluster) programFile() (fileVersion, error) {
+	path, err := exec.LookPath(c.program)
+	if err != nil {
+		return fileVersion{}, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return fileVersion{}, err
+	}
+	return fileVersion{path, info.Size()}, nil
+}
+
+// holdFiles reads the current data files into the page cache, and maps them so that they stay there. It does the same with
+// the program, whose parts are otherwise read when they first run.
 func (c *cluster) holdFiles() error {
 	files, err := c.dataFiles()
 	if err != nil {
 		return err
 	}
+	program, err := c.programFile()
+	if err != nil {
+		return err
+	}
+	files = append(files, program)
 	held := map[fileVersion]mapping{}
 	defer func() {
 		c.releaseFiles()
