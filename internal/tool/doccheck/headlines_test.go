@@ -34,7 +34,6 @@ func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 // headlines returns the README's summary of the benchmarks.
 func headlines(r *results) string {
 	listing := r.table("listing")
-	cold := r.table("cold")
 	ycsb := r.table("ycsb")
 	transactions := r.table("transactions")
 	trips := r.table("roundtrips")
@@ -63,7 +62,6 @@ func headlines(r *results) string {
 		rate(ycsb, mixed, "ThunderDB"), rate(ycsb, mixed, "etcd"), rate(ycsb, mixed, "Redis"))
 	row("Milliseconds for one write on an idle cluster",
 		fmt.Sprintf("%.2f", listing.at(single, "ThunderDB")), fmt.Sprintf("%.2f", listing.at(single, "etcd")), "")
-	ratesRow("Listings of ten documents per second, among 2,000,000", cold, "the same with their values")
 	ratesRow("Transactions on two keys per second", transactions, "one condition, two writes")
 	row("Round trips between nodes for a transaction on two new keys",
 		fmt.Sprintf("%.1f", trips.at(distant, "ThunderDB, one client")), fmt.Sprintf("%.1f", trips.at(distant, "etcd, one client")), "")
