@@ -12,6 +12,8 @@ type background struct {
 	keys       [numKeys]entry
 	asking     Keys // whose stored entry is a claim or a tree, which only the executor can resolve
 
+	scan scan
+
 	frozen    bool // see freeze.go
 	unchecked Keys
 
@@ -32,7 +34,11 @@ func (m *model) stepBackground(s *state, i int) {
 	if !g.active || x.batch.merging {
 		return
 	}
-	op, n := m.Clients[g.client][g.op], *s
+	op := g.scan.narrow(m.Clients[g.client][g.op])
+	if m.stepScan(s, i, op, scanOfBackground) {
+		return
+	}
+	n := *s
 	next := &n.executors[i].background
 	if unread := (op.Reads | op.Writes) &^ g.read; unread != 0 {
 		k := bits.TrailingZeros8(uint8(unread))

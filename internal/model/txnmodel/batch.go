@@ -49,7 +49,12 @@ func (x *executor) execute(op Op) plan {
 
 func (m *model) stepBatch(s *state, i int) {
 	x := &s.executors[i]
-	op := m.Clients[x.batch.client][x.batch.op]
+	op := x.batch.scan.narrow(m.Clients[x.batch.client][x.batch.op])
+	if x.batch.merging {
+		op = x.background.scan.narrow(op)
+	} else if m.stepScan(s, i, op, scanOfBatch) {
+		return
+	}
 	p := x.execute(op)
 	if x.batch.merging && op.Wide {
 		op.Reads = 0
@@ -87,7 +92,7 @@ func (m *model) stepBatch(s *state, i int) {
 	case x.phase == executing:
 		m.checkExpiry(*s, i, op, p)
 	case x.phase == validating:
-		m.validate(s, i, p)
+		m.validate(s, i, op, p)
 	default:
 		m.commit(s, i, p)
 	}
@@ -183,18 +188,18 @@ func (m *model) checkExpiry(s state, i int, op Op, p plan) {
 	}
 	x.phase = validating
 	if !b.merging || !op.Wide {
-		b.unchecked = op.Reads | op.Writes
+		b.unchecked = op.Reads | op.Writes | op.Range
 	}
 	b.epochUnchecked = !p.result.wrote && m.Weakness != NoReadOnlyEpoch
 	if s.clock == m.Ticks { // the clock has stopped, so this need not be a step of its own
-		m.validate(&s, i, p)
+		m.validate(&s, i, op, p)
 		return
 	}
 	m.emit(&s, step{"executor %d checks expiry at time %d", i, int(s.clock)})
 }
 
 // validate performs any one of the remaining validation reads.
-func (m *model) validate(s *state, i int, p plan) {
+func (m *model) validate(s *state, i int, op Op, p plan) {
 	passed := func(n *state, st step) {
 		if x := &n.executors[i]; x.batch.unchecked == 0 && !x.batch.epochUnchecked {
 			x.phase, x.batch.fresh = committing, 0
@@ -214,12 +219,21 @@ func (m *model) validate(s *state, i int, p plan) {
 			continue
 		}
 		n := *s
-		if m.unchanged(x.keys[k], s.keys[k], x.batch.fresh.has(k)) {
+		isUsed := (op.Reads | op.Writes).has(k)
+		var isValid bool
+		switch {
+		case !isUsed:
+			isValid = m.stayedMissing(s, &x.batch.scan, k)
+		case m.unchanged(x.keys[k], s.keys[k], x.batch.fresh.has(k)):
+			isValid = !m.contradicts(&x.batch.scan, k, x.keys[k].value.at(x.batch.now))
+		default:
+			n.executors[i].keys[k].forget()
+		}
+		if isValid {
 			n.executors[i].batch.unchecked &^= 1 << k
 			passed(&n, step{"executor %d validates key %d", i, k})
 			continue
 		}
-		n.executors[i].keys[k].forget()
 		m.begin(&n, i, x.batch)
 		m.emit(&n, step{"executor %d fails to validate key %d", i, k})
 	}

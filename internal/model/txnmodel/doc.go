@@ -22,9 +22,9 @@
 // frames and begins write-backs between batches, so it never releases a key that a running batch
 // uses, and never drops a result while a duplicate of its request is queued. Clock skew, page
 // eviction and reuse, separate log segments and liveness are not modeled. Tombstone GC and flushes
-// are modeled only as far as a peek can miss them.
+// are modeled only as far as a peek can miss them, and a flush stands for any purge during a scan.
 //
 // Package journals, below this one, checks several journals together.
 //
-// Start with batch.go, then peek.go, writeback.go, takeover.go, session.go, background.go, freeze.go and optional.go.
+// Start with batch.go, then peek.go, writeback.go, takeover.go, session.go, background.go, freeze.go, ranges.go and optional.go.
 package txnmodel

@@ -16,7 +16,12 @@ func (m *model) stepWide(s *state, i int, op Op) (validated bool) {
 		}
 		n, stored := *s, s.keys[k]
 		trusted := read.claim.exists() && m.Weakness == TrustFrozenClaims
-		if trusted || stored.claim == read.claim && (read.claim.epoch == x.epoch || stored.logical == read.logical) {
+		isUnchanged := stored.claim == read.claim && (read.claim.epoch == x.epoch || stored.logical == read.logical)
+		isValid := (trusted || isUnchanged) && !m.contradicts(&g.scan, k, read.value.at(g.now))
+		if !(op.Reads | op.Writes).has(k) {
+			isValid = m.stayedMissing(s, &g.scan, k)
+		}
+		if isValid {
 			n.executors[i].background.unchecked &^= 1 << k
 			m.emit(&n, step{"the background run of executor %d validates key %d", i, k})
 		} else {
@@ -61,7 +66,8 @@ func (m *model) freeze(s state, i int, op Op) {
 		m.detach(s, i, int(g.client))
 		return
 	}
-	g.frozen, g.unchecked = true, op.Reads|op.Writes
+	g.frozen = true
+	g.unchecked = op.Reads | op.Writes | op.Range
 	m.emit(&s, step{"executor %d freezes the keys of client %d", i, int(g.client)})
 }
 
@@ -89,14 +95,18 @@ func (m *model) freezeBeforeRunning(s state, i int, op Op) {
 		g.now = s.clock
 	}
 	g.frozen = true
-	g.unchecked = used
+	g.unchecked = used | op.Range
 	m.emit(&s, step{"executor %d freezes the keys of client %d before its program runs", i, int(g.client)})
 }
 
 // waitsForMerge reports whether a request uses a frozen key.
 func (m *model) waitsForMerge(x *executor, op Op) bool {
 	g := &x.background
-	return g.frozen && m.Clients[g.client][g.op].Writes&(op.Reads|op.Writes) != 0 && (op.Writes != 0 || m.Weakness != ReadFrozenKeys)
+	if !g.frozen {
+		return false
+	}
+	frozen := g.scan.narrow(m.Clients[g.client][g.op]).Writes
+	return frozen&(op.Reads|op.Writes) != 0 && (op.Writes != 0 || m.Weakness != ReadFrozenKeys)
 }
 
 // lostClaims reports whether the executor lacks a claim under which a run has frozen a key.

@@ -69,6 +69,7 @@ const rewriteStep = 16
 type Op struct {
 	Kind          Kind
 	Reads, Writes Keys
+	Range         Keys // those of Reads that it finds by a scan; if it is Long, it must be Wide
 	Value         Value
 	Long          bool // it runs in the background
 	Wide          bool // and is validated there; not for a client that retries
@@ -80,6 +81,9 @@ func (op Op) apply(before values) (after, result values, written Keys) {
 	after = before
 	var sum uint8
 	for k, v := range before {
+		if op.Range.has(k) && v.Type == Absent { // A range cannot tell a removed key from one that never existed.
+			continue
+		}
 		if op.Reads.has(k) && op.Kind != Sweep {
 			result[k] = v
 			sum += v.N

@@ -29,6 +29,7 @@ func (m *model) stepReplicas(s *state) {
 // flush removes all keys with their claims, and leaves no tombstones.
 func (m *model) flush(s state, c int) {
 	m.invoke(&s, c, forwarded)
+	s.flushes++
 	for k, e := range s.keys {
 		s.keys[k] = entry{value: Removed, version: e.version + 1, logical: e.version + 1, purged: true}
 	}

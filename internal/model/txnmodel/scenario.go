@@ -71,6 +71,13 @@ const (
 	TrustFrozenClaims   Weakness = "skip validation of a frozen run's claims"
 	MergeUnderNewClaims Weakness = "merge a frozen run after losing a claim"
 
+	NoSecondScan            Weakness = "validate only the keys that the scan of a range has found"
+	SkipClaimedKeys         Weakness = "skip a key of a range whose claim stands for a missing key"
+	TrustOneTombstone       Weakness = "skip a key of a range whose tombstone is not on a quorum"
+	TrustUsedKeysInRange    Weakness = "accept a key that a range has skipped, and that was then found"
+	IgnoreTombstonesInRange Weakness = "validate a range without comparing its tombstones"
+	IgnoreFlushesInRange    Weakness = "validate a range despite a flush"
+
 	ResultsNotLogged    Weakness = "do not log results"
 	ResultsNotCarried   Weakness = "truncate unacknowledged results"
 	NoSessionToken      Weakness = "accept frames of other sessions"

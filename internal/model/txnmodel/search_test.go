@@ -16,6 +16,12 @@ func read(ks Keys) Op        { return Op{Kind: Txn, Reads: ks} }
 
 func txn(reads, writes Keys) Op { return Op{Kind: Txn, Reads: reads, Writes: writes, Value: str(7)} }
 
+// overRange makes an operation find the keys that it reads by a scan.
+func overRange(op Op) Op {
+	op.Range = op.Reads
+	return op
+}
+
 func long(op Op) Op {
 	op.Long = true
 	return op
@@ -136,6 +142,33 @@ var cases = []testCase{
 	{"frozen tree", Scenario{Initial: tree, WriteBacks: 1,
 		Clients: [][]Op{{wide(rewrite)}, {rewrite, get(A)}},
 	}, nil},
+	{"deletion of a range", Scenario{Initial: values{{}, str(2)}, WriteBacks: 1,
+		Clients: [][]Op{{overRange(pop(A | B))}, {set(A, 50), get(B)}},
+	}, map[Weakness]Violation{NoSecondScan: NotSerializable}},
+	{"tombstones in a range", Scenario{Initial: values{{}, str(2)},
+		Clients: [][]Op{{overRange(read(A | B))}, {set(A, 50), set(B, 60), set(B, 70), del(A)}},
+	}, map[Weakness]Violation{IgnoreTombstonesInRange: NotSerializable}},
+	{"flush of a range", Scenario{Initial: values{{}, str(2)},
+		Clients: [][]Op{{overRange(read(A | B))}, {set(A, 50), set(B, 60), flush}},
+	}, map[Weakness]Violation{IgnoreFlushesInRange: NotSerializable}},
+	{"deletion in flight in a range", Scenario{Initial: twoStrings,
+		Clients: [][]Op{{overRange(read(A | B)), get(A)}, {del(A)}},
+	}, map[Weakness]Violation{TrustOneTombstone: LostWrite}},
+	{"claims in a range", Scenario{Initial: values{{}, str(2)}, Takeovers: 1, WriteBacks: 1,
+		Clients: [][]Op{{txn(B, A), overRange(read(A | B))}, {overRange(pop(A | B))}},
+	}, map[Weakness]Violation{SkipClaimedKeys: NotSerializable}},
+	{"write into a range", Scenario{Initial: values{{}, str(2)}, WriteBacks: 1,
+		Clients: [][]Op{{overRange(txn(A|B, A)), get(A)}, {incr(A)}},
+	}, map[Weakness]Violation{TrustUsedKeysInRange: NotSerializable}},
+	{"expiry in a range", Scenario{Initial: expiring, Ticks: 1, WriteBacks: 1,
+		Clients: [][]Op{{overRange(pop(A | B))}, {get(A), set(A, 50), get(B)}},
+	}, map[Weakness]Violation{NoSecondScan: NotSerializable}},
+	{"wide range", Scenario{Initial: values{{}, str(2)}, WriteBacks: 1,
+		Clients: [][]Op{{wide(overRange(pop(A | B)))}, {set(A, 50), get(B)}, {txn(B, A)}},
+	}, map[Weakness]Violation{NoSecondScan: NotSerializable, SkipClaimedKeys: NotSerializable}},
+	{"write into a wide range", Scenario{Initial: values{{}, str(2)}, WriteBacks: 1,
+		Clients: [][]Op{{wide(overRange(txn(A|B, A))), get(A)}, {incr(A)}},
+	}, map[Weakness]Violation{TrustUsedKeysInRange: NotSerializable}},
 	{"optional steps", Scenario{Initial: twoStrings, Optional: 2, WriteBacks: 2,
 		Clients: [][]Op{{txn(A|B, A), txn(A, B)}, {set(A, 50), get(B)}},
 	}, map[Weakness]Violation{TrustOldClaims: NotSerializable}},

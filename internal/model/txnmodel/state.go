@@ -21,7 +21,7 @@ type state struct {
 	frames    [maxFrames]frame
 	lagging   [numKeys]entry // the replica that executors peek at
 
-	clock                                       uint8
+	clock, flushes                              uint8
 	takeovers, unknown, writeBacks, sent, peeks uint8 // used so far
 
 	audit audit
@@ -139,6 +139,7 @@ type batch struct {
 	unchecked      Keys
 	epochUnchecked bool
 	merging        bool // the result of the background run
+	scan           scan
 }
 
 type client struct {
