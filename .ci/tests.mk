@@ -29,7 +29,7 @@ SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|
 SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 SIMULATIONS := $(SIMULATIONS)|TestBypassedMemberIsFenced|TestKeysStayReadable|TestFullReplicaGetsDeletions
 SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry|TestContendedWatch
-SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive|TestSmallFlushYields|TestNearNodesRead|TestPageIs|TestListingTraffic|TestListingFills
+SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive|TestRange(Includes|Completes)|TestNearNodesRead|TestPageIs|TestListingTraffic|TestListingFills
 
 # The simulations are one process on one CPU, so test and race run them beside the other tests.
 test-sim:

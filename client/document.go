@@ -91,6 +91,11 @@ type BatchResult struct {
 	Error    string    `json:"error,omitempty"`
 	Until    time.Time `json:"until,omitzero"` // set if the write's outcome is unknown; see [Problem.Until]
 	Type     string    `json:"type,omitempty"` // the data type; see [Item.Type]
+
+	// These belong to the operations on ranges in a [Txn].
+	Count    *int        `json:"count,omitempty"`    // the keys that a delete has removed
+	Keys     []ListedKey `json:"keys,omitzero"`      // the keys of a list
+	Complete *bool       `json:"complete,omitempty"` // false if the range has more keys than the list's limit
 }
 
 // Replica is the state of a key on one node.

@@ -38,7 +38,7 @@ const (
 	All    Consistency = "all"
 )
 
-// WithConsistency sets the consistency level of a Get, Head, Put, Add, Append, Delete, Batch
+// WithConsistency sets the consistency level of a Get, Head, Put, Renew, Add, Append, Delete, Batch
 // or Import.
 func WithConsistency(level Consistency) Option {
 	return func(s *Settings) { s.Consistency = level }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"time"
 )
 
-// PutResult describes a successful Put. During a failover, Created can be wrong for a Put without
+// PutResult describes a successful Put or Renew. During a failover, Created can be wrong for a Put without
 // a condition. Only IfNoneMatch("*") proves that a Put created the key.
 type PutResult struct {
 	ETag    string // quotes included, ready for IfMatch
@@ -21,6 +23,26 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 	r := keyRequest(http.MethodPut, key, opts)
 	r.write = true
 	r.body = value
+	res, err := c.sendWrite(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("put %q: %w", key, err)
+	}
+	return res, nil
+}
+
+// Renew makes key expire after ttl from now, and keeps its value and content type. The key gets a new ETag. It
+// returns [ErrNotFound] if the key is missing or has expired, and otherwise the errors of [Client.Put].
+func (c *Client) Renew(ctx context.Context, key string, ttl time.Duration, opts ...Option) (*PutResult, error) {
+	r := keyRequest(http.MethodPatch, key, append(slices.Clip(opts), TTL(ttl)))
+	r.write = true
+	res, err := c.sendWrite(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("renew %q: %w", key, err)
+	}
+	return res, nil
+}
+
+func (c *Client) sendWrite(ctx context.Context, r *request) (*PutResult, error) {
 	var res PutResult
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		res = PutResult{
@@ -31,8 +53,5 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("put %q: %w", key, err)
-	}
-	return &res, nil
+	return &res, err
 }

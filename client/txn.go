@@ -66,11 +66,23 @@ func IfAtLeast(key string, n int64) Condition { return Condition{AtLeast: &n}.on
 // IfAtMost holds if the integer at key is at most n. A missing key counts as 0.
 func IfAtMost(key string, n int64) Condition { return Condition{AtMost: &n}.on(key) }
 
-// TxnOp is an operation of a [Txn]. Its Op may also be add or append. Set TTL on a put, add or append,
-// and ContentType on a put, if needed.
+// TxnOp is an operation of a [Txn]. Its Op may also be add, append or list. Set TTL on a put, add or append,
+// ContentType on a put, and Values on a list, if needed.
 type TxnOp struct {
 	BatchOp
 	By *int64 `json:"by,omitempty"` // the increment of an add
+
+	// These select the keys of a list, or those of a delete that has no Key.
+	Prefix    *string `json:"prefix,omitempty"`
+	PrefixB64 []byte  `json:"prefix_b64,omitempty"`
+	Start     *string `json:"start,omitempty"`
+	StartB64  []byte  `json:"start_b64,omitempty"`
+	End       *string `json:"end,omitempty"`
+	EndB64    []byte  `json:"end_b64,omitempty"`
+
+	Limit   int  `json:"limit,omitempty"`
+	Reverse bool `json:"reverse,omitempty"`
+	Values  bool `json:"values,omitempty"`
 }
 
 // TxnGet returns the operation that reads key.
@@ -90,6 +102,44 @@ func TxnAppend(key string, data []byte) TxnOp {
 	op := TxnPut(key, data)
 	op.Op = "append"
 	return op
+}
+
+// TxnDeleteRange returns the operation that removes the keys of a range. Its result has their Count. The range must not
+// be the zero KeyRange, or be in Reverse. An empty field sets no limit, so check bounds that come from input.
+//
+// A transaction fails with [ErrTooLarge] if a range has over 10,000 keys, and with [ErrConflict] if other clients keep
+// adding keys to it.
+func TxnDeleteRange(r KeyRange) TxnOp { return rangeOp("delete", r) }
+
+// TxnList returns the operation that lists the first limit keys of a range in order, or all if limit is 0. Its result has
+// Keys and Complete. It can fail like [TxnDeleteRange].
+func TxnList(r KeyRange, limit int) TxnOp {
+	op := rangeOp("list", r)
+	op.Limit = limit
+	return op
+}
+
+func rangeOp(name string, r KeyRange) TxnOp {
+	op := TxnOp{BatchOp: BatchOp{Op: name}, Reverse: r.Reverse}
+	hasBounds := r.Start != "" || r.End != ""
+	if r.Prefix != "" || !hasBounds { // The node refuses to delete by an empty prefix.
+		op.Prefix, op.PrefixB64 = encode(r.Prefix)
+	}
+	if r.Start != "" {
+		op.Start, op.StartB64 = encode(r.Start)
+	}
+	if r.End != "" {
+		op.End, op.EndB64 = encode(r.End)
+	}
+	return op
+}
+
+// ListedKey is a key in the result of [TxnList]. Unless [TxnOp.Values] was set, its Record has no value or elements.
+// A large collection never has elements.
+type ListedKey struct {
+	Record
+	ETag string `json:"etag"`
+	Size int    `json:"size"` // the value's size in bytes
 }
 
 // TxnResult is the outcome of a [Txn].
@@ -112,7 +162,7 @@ func (c *Client) Txn(ctx context.Context, t Txn) (*TxnResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("transaction: encode: %w", err)
 	}
-	writes := func(op TxnOp) bool { return op.Op != "get" }
+	writes := func(op TxnOp) bool { return op.Op != "get" && op.Op != "list" }
 	return c.txn(ctx, doc, slices.ContainsFunc(t.Then, writes) || slices.ContainsFunc(t.Else, writes))
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/service/records"
+	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -27,6 +27,7 @@ var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 type listing struct {
 	keyRange
 	separators [][]byte // It is empty unless one level of a tree is listed.
+	counts     bool     // It asks for the number of keys instead.
 }
 
 // listKeys serves GET /v1/keys.
@@ -37,6 +38,9 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, new(room))
 	defer session.Close()
+	if req.counts {
+		return s.countKeys(w, session, &req.keyRange)
+	}
 	var page service.Level
 	if len(req.separators) > 0 {
 		page, err = session.DescribeLevel(req.ListRequest, req.separators)
@@ -66,6 +70,7 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
+	req.counts = takeCountParam(query)
 	if err := checkListParams(query, order); err != nil {
 		return req, err
 	}
@@ -80,6 +85,9 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	}
 	if len(req.separators) > 0 && len(req.pattern) > 0 {
 		return req, invalid("match cannot be combined with separator, which skips the keys in folders; use prefix")
+	}
+	if req.counts {
+		return req, checkCountParams(query, &req)
 	}
 	req.Order = order
 	return req, nil
@@ -148,7 +156,7 @@ func writePage(w http.ResponseWriter, conn *httpconn.Conn, req *listing, page *s
 		if err := beginElement(i); err != nil {
 			return err
 		}
-		body = records.AppendListed(body, &page.Entries[i], req.Values)
+		body = entryjson.AppendListed(body, &page.Entries[i].Entry, page.Entries[i].Size, req.Values)
 	}
 	if len(req.separators) > 0 {
 		body = append(body, `],"folders":[`...)
@@ -157,7 +165,7 @@ func writePage(w http.ResponseWriter, conn *httpconn.Conn, req *listing, page *s
 		if err := beginElement(i); err != nil {
 			return err
 		}
-		body = records.AppendFolder(body, folder)
+		body = entryjson.AppendFolder(body, folder)
 	}
 	body = jsonvalue.AppendText(append(body, `],"cursor":`...), []byte(page.Cursor))
 	body = strconv.AppendBool(append(body, `,"complete":`...), page.Complete)

@@ -12,7 +12,7 @@ import (
 // that would select other keys or another order. It ignores the rest, such as recurse, keys or stale.
 
 // listParams are the query parameters of GET /v1/keys.
-var listParams = append(slices.Clone(spellCheckedListParams), "reverse")
+var listParams = append(slices.Clone(spellCheckedListParams), "reverse", "count")
 
 // spellCheckedListParams are refused in any other spelling. Variants of reverse are refused only if they are not false.
 var spellCheckedListParams = []string{"db", "prefix", "match", "start", "end", "cursor", "limit", "sort", "values", "separator"}
@@ -43,8 +43,9 @@ var foreignListOptions = []foreignOption{
 	{names: "page", advice: "continue with the cursor of the previous page", neutral: []string{"", "0", "1"}},
 	{names: "startafter startkey endkey rangeend after before", advice: "select keys with prefix, start or end", neutral: neutralEmpty},
 	{names: "fromkey", advice: "select keys with prefix, start or end", neutral: neutralFalse},
-	{names: "maxkeys maxresults pagesize perpage count", advice: "set the size of a page with limit", neutral: neutralZero},
-	{names: "countonly", advice: "count keys with DELETE /v1/keys and dry_run=true", neutral: neutralFalse},
+	{names: "maxkeys maxresults pagesize perpage", advice: "set the size of a page with limit", neutral: neutralZero},
+	{names: "count", advice: "set the size of a page with limit, or count keys with count=true", neutral: neutralZero},
+	{names: "countonly", advice: "count keys with count=true", neutral: neutralFalse},
 	{names: "delimiter", advice: "list one level with separator", neutral: neutralEmpty, typos: true},
 	{names: "pattern glob filter", advice: "filter keys with match", neutral: neutralEmpty},
 	{names: "type", advice: "filter the listed keys by their type, or use SCAN with TYPE",

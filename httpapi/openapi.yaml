@@ -77,7 +77,8 @@ paths:
     patch:
       operationId: changeValue
       tags: [keys]
-      summary: Atomically increment or append to a value
+      summary: Atomically increment, append to or renew a value
+      description: Without a body, it only sets the TTL, and a missing key gets 404 even with If-Match.
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/ttl"
@@ -85,7 +86,7 @@ paths:
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatch"
       requestBody:
-        required: true
+        required: false
         content:
           application/json:
             schema: {$ref: "#/components/schemas/Patch"}
@@ -96,7 +97,7 @@ paths:
         "200":
           description: The sum
           content: {text/plain: {schema: {type: string, pattern: "^-?[0-9]+$"}}}
-        "204": {$ref: "#/components/responses/entry", description: "Appended, or incremented without the read permission"}
+        "204": {$ref: "#/components/responses/entry", description: "Appended, renewed, or incremented without the read permission"}
         "4XX": {$ref: "#/components/responses/problem"}
         "5XX": {$ref: "#/components/responses/problem"}
     delete:
@@ -227,12 +228,16 @@ paths:
             List one level, sorted: keys with this text after the prefix appear as their folder. If it is repeated,
             a folder ends at the first that occurs. Not with match
           schema: {type: array, items: {type: string}}
+        - name: count
+          in: query
+          description: Count the keys instead of listing them. Not with limit, values or separator
+          schema: {type: boolean, default: false}
         - {name: limit, in: query, description: Maximum keys and folders per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
         "200":
-          description: A page. The last one has `complete`; others may be short or empty, too
-          content: {application/json: {schema: {$ref: "#/components/schemas/KeyPage"}}}
+          description: A page, or with count=true a count. The last one has `complete`; others may be short or empty, too
+          content: {application/json: {schema: {oneOf: [{$ref: "#/components/schemas/KeyPage"}, {$ref: "#/components/schemas/KeyCount"}]}}}
         "4XX": {$ref: "#/components/responses/problem"}
         "5XX": {$ref: "#/components/responses/problem"}
     delete:
@@ -449,7 +454,9 @@ paths:
         - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: true}}
         - name: scan
           in: query
-          description: Scan the prefix for TTLs at the start. Otherwise keys written earlier may expire without an event
+          description: >-
+            Scan the prefix for TTLs at the start. Otherwise keys written earlier may expire without an event, and a watch
+            without initial or a cursor can resume only for about a minute
           schema: {type: boolean, default: true}
       responses:
         "200":
@@ -992,6 +999,13 @@ components:
         - description: Only with several separators
           properties:
             separators: {type: integer, description: "Confirms their number, if it is above 1"}
+    KeyCount:
+      type: object
+      required: [count, cursor, complete]
+      properties:
+        count: {type: integer, description: Keys found by this request}
+        cursor: {type: string}
+        complete: {type: boolean}
     Folder:
       type: object
       properties:
@@ -1054,7 +1068,7 @@ components:
       type: object
       required: [op, status]
       properties:
-        op: {enum: [get, put, delete, add, append], description: "add and append occur only in transactions"}
+        op: {enum: [get, put, delete, add, append, list], description: "add, append and list occur only in transactions"}
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
         status: {type: integer, description: HTTP status of this operation}
@@ -1064,6 +1078,9 @@ components:
         value_b64: {$ref: "#/components/schemas/Base64"}
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
+        count: {type: integer, description: The keys that a transaction has deleted in a range}
+        keys: {type: array, description: For list, items: {$ref: "#/components/schemas/KeyInfo"}}
+        complete: {type: boolean, description: "For list: false if the range has more keys than the limit"}
     Txn:
       type: object
       additionalProperties: false
@@ -1090,11 +1107,14 @@ components:
         at_least: {type: integer, format: int64, description: A missing key counts as 0}
         at_most: {type: integer, format: int64, description: A missing key counts as 0}
     TxnOp:
+      description: >-
+        A list selects keys by prefix, start and end, and so does a delete without a key. Those of a delete must not be empty.
+        A range can have up to 10,000 keys, with 32 MiB of values.
       type: object
       required: [op]
       additionalProperties: false
       properties:
-        op: {enum: [get, put, delete, add, append]}
+        op: {enum: [get, put, delete, add, append, list]}
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
         value: {type: string, description: For put and append}
@@ -1102,6 +1122,15 @@ components:
         by: {type: integer, format: int64, description: For add}
         content_type: {type: string, description: For put}
         ttl: {$ref: "#/components/schemas/TTL"}
+        prefix: {type: string}
+        prefix_b64: {$ref: "#/components/schemas/Base64"}
+        start: {type: string, description: The first key of a range}
+        start_b64: {$ref: "#/components/schemas/Base64"}
+        end: {type: string, description: The first key after the range}
+        end_b64: {$ref: "#/components/schemas/Base64"}
+        limit: {type: integer, minimum: 1, maximum: 10000, description: "For list: only the first keys"}
+        reverse: {type: boolean, description: "For list: descending order"}
+        values: {type: boolean, description: "For list: include values and elements"}
     TxnResult:
       type: object
       required: [succeeded, results]

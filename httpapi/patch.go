@@ -25,11 +25,15 @@ func Functions() map[string]kv.Func {
 	return map[string]kv.Func{funcAdd: onStrings(kv.Add), funcAppend: onStrings(kv.Append)}
 }
 
-// patchKey serves PATCH of a key. The body is a [client.Patch], whatever its media type says.
+// patchKey serves PATCH of a key. The body is a [client.Patch], whatever its media type says. Without a body, it
+// renews the key.
 func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
 	err := s.readValue(r, &x.body, "change", s.service.MaxValue())
 	if err != nil {
 		return err
+	}
+	if len(x.body.bytes) == 0 {
+		return s.renewKey(w, r, x)
 	}
 	if x.op.Change, err = readChange(x.body.bytes); err != nil {
 		return validate.BadRequest(err)
@@ -43,6 +47,17 @@ func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) e
 		return nil
 	}
 	return s.writeAs(w, valueText, reply.Entry.Value)
+}
+
+func (s *Server) renewKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
+	if x.op.Expires == 0 {
+		return invalid("PATCH needs a ttl to renew the key, or else a body; %v", errPatch)
+	}
+	if err := s.setReplyHeaders(w, r, x, s.sessionOf(w, r, x).Renew(&x.op)); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // readChange parses the JSON body of a PATCH.

@@ -76,7 +76,7 @@ var foreignOptions = []foreignOption{
 		advice: "there are no sessions; on /v1/kv/, take a lock with If-None-Match: * and a ttl, and release it with DELETE and If-Match"},
 	{names: "recursive dir", advice: "there are no directories; " + advicePrefix, neutral: neutralFalse},
 	{names: "lease", advice: "there are no leases; " + adviceTTL, neutral: neutralZero},
-	{names: "refresh ignorevalue", advice: "to change only the ttl, send EXPIRE to POST /v1/command", neutral: neutralFalse},
+	{names: "refresh ignorevalue", advice: "to change only the ttl, send PATCH with ttl and no body to /v1/kv/", neutral: neutralFalse},
 	{names: "ignorelease keepttl", advice: "to keep the ttl, send SET with KEEPTTL to POST /v1/command", neutral: neutralFalse},
 	{names: "prevkv", advice: "to get the previous value, put a get before the write in POST /v1/txn", neutral: neutralFalse},
 	{names: "value", advice: "send the value as the request body"},

@@ -22,6 +22,10 @@ type (
 	Page = listing.Page
 	// Listed is one key of a listing.
 	Listed = listing.Listed
+	// RangePage is a page of [Substrate.ScanRange].
+	RangePage = listing.RangePage
+	// RangeEntry is one of its entries.
+	RangeEntry = listing.RangeEntry
 	// KeyCount is the size of a database.
 	KeyCount = keycount.KeyCount
 )

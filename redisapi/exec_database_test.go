@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// interruptedNode is a node whose next listing or count is followed by something that another client does.
+// interruptedNode is a node whose next listing, scan or count is followed by something that another client does.
 type interruptedNode struct {
 	transactional
 	next atomic.Pointer[func()]
@@ -24,6 +24,7 @@ type interruptedNode struct {
 func startInterrupted(t *testing.T) (n *interruptedNode, addr string) {
 	n = new(interruptedNode)
 	n.transactional = newTransactionalWith(t, txn.Config{}, command.Cluster{Keys: n})
+	n.afterScan.Store(new(n.interrupt))
 	return n, start(t, n, Config{})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,8 @@ type fake struct {
 	serves, reaches error
 
 	gate claim.Gate
+	// afterScan, if set, is called after each scan of a range.
+	afterScan atomic.Pointer[func()]
 
 	mu      sync.Mutex // guards what follows
 	entries map[string]kv.Entry

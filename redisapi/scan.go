@@ -15,7 +15,7 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
 		return c.holdForCommand(bytes)
 	}
 	pager := keyscan.Pager{List: c.session.List, Ring: c.s.node.Ring, Bookmarks: c.s.service.Bookmarks}
-	lister := command.Lister{Pager: pager, ListAtomically: c.session.ListAtomically, Previous: &c.scanned, Reserve: reserve}
+	lister := command.Lister{Pager: pager, Atomic: c.session.Atomic, ListFrom: c.session.ListFrom, Previous: &c.scanned, Reserve: reserve}
 	keys, span, err := lister.Read(c.ctx, s)
 	if err != nil {
 		return nil, keyscan.Cursor{}, command.Rejection(err)

@@ -3,6 +3,7 @@ package redisapi
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // transactional is a fake with a transaction layer.
@@ -81,6 +83,32 @@ func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
 	return reply.Entry, reply.Err
 }
+
+// ScanRange returns the whole range in one page.
+func (s substrate) ScanRange(_ context.Context, keys kv.Ranges, order node.Order, _ int) (page node.RangePage, err error) {
+	if after := s.afterScan.Load(); after != nil {
+		defer (*after)()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	add := func(e kv.Entry) {
+		if keys.Contains(e.Key) {
+			page.Entries = append(page.Entries, node.RangeEntry{ScanEntry: peer.ScanEntry{Entry: e, Size: len(e.Value)}, OnQuorum: true})
+		}
+	}
+	for _, e := range s.entries {
+		add(e)
+	}
+	for key, version := range s.deleted {
+		if _, exists := s.entries[key]; !exists {
+			add(kv.Entry{Key: []byte(key), Version: version, Deleted: true})
+		}
+	}
+	slices.SortFunc(page.Entries, func(a, b node.RangeEntry) int { return order.Direction().Compare(a.Key, b.Key) })
+	return page, nil
+}
+
+func (substrate) GCThreshold(context.Context) (int64, error) { return 0, nil }
 
 func (s substrate) Now() int64              { return s.now().UnixMilli() }
 func (substrate) Name() string              { return "n1" }

@@ -95,6 +95,8 @@ var largeRequests = map[string]largeRequest{
 	"POST /v1/command, arguments":  {send: `POST /v1/command ["RPUSH","$key",<"element#">]`},
 	"POST /v1/bulk":                {send: "POST /v1/bulk {\"key\":\"$key\",\"value\":\"$value\"}\n"},
 	"POST /v1/txn, many keys":      {send: `POST /v1/txn {"then":[<{"op":"get","key":"key#"}>]}`},
+	"POST /v1/txn, a range":        {setup: largeKeys, send: `POST /v1/txn {"then":[{"op":"list","prefix":"source","limit":2,"values":true}]}`},
+	"GET /v1/keys, count":          {setup: manyKeys, send: "GET /v1/keys?count=true"},
 	"POST /v1/bulk, many keys":     {send: "POST /v1/bulk <{\"key\":\"key#\",\"value\":\"v\"}\n>"},
 	"GET /v1/export":               {setup: largeKeys, send: "GET /v1/export"},
 	"GET /v1/watch":                {listen: "GET /v1/watch?key=watched$round", send: "SET watched$round $value"},

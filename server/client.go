@@ -114,6 +114,16 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...clie
 	return &client.PutResult{ETag: service.ETag(reply.Entry.Version), Created: !reply.Existed, Owner: reply.Owner}, nil
 }
 
+// Renew makes key expire after ttl from now. See [client.Client.Renew].
+func (c *Client) Renew(ctx context.Context, key string, ttl time.Duration, opts ...client.Option) (*client.PutResult, error) {
+	op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: []byte(key)}}
+	reply, err := c.doWith(ctx, (*service.Session).Renew, &op, append(slices.Clip(opts), client.TTL(ttl)))
+	if err != nil {
+		return nil, err
+	}
+	return &client.PutResult{ETag: service.ETag(reply.Entry.Version), Owner: reply.Owner}, nil
+}
+
 // Add atomically adds n to the integer at key and returns the sum. See [client.Client.Add].
 func (c *Client) Add(ctx context.Context, key string, n int64, opts ...client.Option) (int64, error) {
 	sum, err := c.patch(ctx, key, client.Patch{Add: &n}, opts)
@@ -146,7 +156,12 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...client.Option) 
 }
 
 // do performs op with the given options.
-func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply node.Reply, err error) {
+func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (node.Reply, error) {
+	return c.doWith(ctx, (*service.Session).Do, op, opts)
+}
+
+// doWith is do with another method of the session.
+func (c *Client) doWith(ctx context.Context, perform func(*service.Session, *kv.Op) *node.Reply, op *kv.Op, opts []client.Option) (reply node.Reply, err error) {
 	asked := settings(opts)
 	var selector *kv.Condition
 	err = c.with(ctx, func(s *service.Session) error {
@@ -157,7 +172,7 @@ func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply
 			selector = op.If
 			op.If = nil
 		}
-		reply = *s.Do(op)
+		reply = *perform(s, op)
 		reply.Entry.Value = detached(reply.Entry.Value)
 		return reply.Err
 	})

@@ -34,6 +34,26 @@ func (c *Client) Records(ctx context.Context, r client.KeyRange, limit int) iter
 	})
 }
 
+// Count returns the number of keys in a range. See [client.Client.Count].
+func (c *Client) Count(ctx context.Context, r client.KeyRange) (int64, error) {
+	req := node.ListRequest{Prefix: []byte(r.Prefix), Start: []byte(r.Start), End: []byte(r.End), Limit: service.CountedKeys}
+	var total int64
+	for page := (node.Page{}); !page.Complete; total += int64(len(page.Entries)) {
+		req.Cursor = page.Cursor
+		err := c.with(ctx, func(s *service.Session) (err error) {
+			if err := service.CheckBounds(&req); err != nil {
+				return err
+			}
+			page, err = s.ListInAnyOrder(req)
+			return err
+		})
+		if err != nil {
+			return 0, fmt.Errorf("count keys %q: %w", r.Prefix, clientError(ctx, err, false, false))
+		}
+	}
+	return total, nil
+}
+
 // listAs iterates over the converted entries of a listing. asked.Limit applies to all pages together, unless it is 0.
 func listAs[T any](ctx context.Context, c *Client, asked node.ListRequest, convert func(*node.Listed) T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {

@@ -192,3 +192,20 @@ func TestEmbeddedClientListsRecordsInReverse(t *testing.T) {
 		t.Errorf("got %q, want %q", keys, want)
 	}
 }
+
+func TestCountSelectsKeysAsAListingDoes(t *testing.T) {
+	withBothClients(t, func(t *testing.T, db commander) {
+		wantReply(t, db, "OK", []string{"MSET", "a", "v", "b/1", "v", "b/2", "v", "b/3", "v", "c", "v"})
+		wantReply(t, db, 1, []string{"DEL", "b/2"})
+		for r, want := range map[client.KeyRange]int64{
+			{}: 4, {Prefix: "b/"}: 2, {Prefix: "b/", Reverse: true}: 2, {Start: "b/3"}: 2, {Prefix: "b", End: "b/3"}: 1, {Prefix: "none"}: 0,
+		} {
+			if got, err := db.Count(t.Context(), r); got != want || err != nil {
+				t.Errorf("%+v: got %d, %v, want %d", r, got, err, want)
+			}
+		}
+		if _, err := db.Count(t.Context(), client.KeyRange{Start: "b", End: "a"}); !errors.Is(err, client.ErrBadRequest) {
+			t.Errorf("a range that ends before it starts: %v", err)
+		}
+	})
+}

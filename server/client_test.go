@@ -17,6 +17,8 @@ import (
 type store interface {
 	Get(ctx context.Context, key string, opts ...client.Option) (*client.Item, error)
 	Put(ctx context.Context, key string, value []byte, opts ...client.Option) (*client.PutResult, error)
+	Renew(ctx context.Context, key string, ttl time.Duration, opts ...client.Option) (*client.PutResult, error)
+	Count(ctx context.Context, r client.KeyRange) (int64, error)
 	Add(ctx context.Context, key string, n int64, opts ...client.Option) (int64, error)
 	Append(ctx context.Context, key string, data []byte, opts ...client.Option) error
 	Delete(ctx context.Context, key string, opts ...client.Option) error

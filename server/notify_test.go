@@ -36,6 +36,9 @@ func TestEventsOfHTTPAndEmbeddedWrites(t *testing.T) {
 		{"POST", "/v1/command", `["LPOP","l"]`, "l lpop"},
 		{"POST", "/v1/txn", `{"if":[{"key":"a","exists":true}],"else":[{"op":"get","key":"b"},{"op":"put","key":"a","value":"1","ttl":"1h"},
 			{"op":"add","key":"a","by":1},{"op":"delete","key":"b"},{"op":"delete","key":"b"}]}`, "a new", "a set", "a expire", "a incrby", "b del"},
+		{"PATCH", "/v1/kv/a?ttl=2h", "", "a expire"},
+		{"PATCH", "/v1/kv/none?ttl=2h", ""},
+		{"POST", "/v1/txn", `{"then":[{"op":"list"},{"op":"delete","start":"a"}]}`, "a del", "l del"},
 	} {
 		request, _ := http.NewRequestWithContext(t.Context(), step[0], "http://"+s.HTTPAddr()+step[1], strings.NewReader(step[2]))
 		request.Header.Set("Content-Type", "application/json")

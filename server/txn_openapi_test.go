@@ -18,7 +18,8 @@ func TestTxnMatchesOpenAPI(t *testing.T) {
 	}
 	url := "http://" + run(t, Config{}).HTTPAddr() + "/v1/txn"
 	const body = `{"if":[{"key":"k","exists":false}],"then":[{"op":"put","key":"k","value":"1","ttl":"60"},{"op":"add","key":"k","by":1},
-		{"op":"append","key":"k","value_b64":"/w=="},{"op":"get","key":"k"},{"op":"delete","key":"x"},{"op":"get","key_b64":"/w=="}]}`
+		{"op":"append","key":"k","value_b64":"/w=="},{"op":"get","key":"k"},{"op":"delete","key":"x"},{"op":"get","key_b64":"/w=="},
+		{"op":"list","prefix":"k","limit":1,"reverse":true,"values":true},{"op":"delete","start":"x","end_b64":"/w=="}]}`
 	for range 2 { // once for each branch
 		resp, err := http.Post(url, "application/json", strings.NewReader(body))
 		if err != nil {

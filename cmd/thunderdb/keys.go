@@ -2,8 +2,10 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"slices"
@@ -26,6 +28,7 @@ func newKeysCommand() *cobra.Command {
 Keys and values are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
+  thunderdb keys session/ --count
   thunderdb keys config/ --values
   thunderdb keys --match 'user/*/email'
   thunderdb keys user/ --separator /
@@ -43,7 +46,8 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	cmd.Flags().StringVar(&l.selected.Prefix, "prefix", "", "list the keys that start with `PREFIX`, like the argument")
 	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, [a-z] and ? for one byte")
 	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
-	scopeEnv(cmd, "separator", "prefix", "match", "values", "reverse")
+	cmd.Flags().BoolVar(&l.counts, "count", false, "print only the number of keys")
+	scopeEnv(cmd, "separator", "prefix", "match", "values", "reverse", "count")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l.separators = separatorsInEffect(l.separators)
 		switch {
@@ -55,6 +59,8 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 			return usageError{errors.New("--match cannot be combined with --separator, which skips the keys in folders; use a prefix")}
 		case l.selected.Reverse && !l.sorted && originOf(cmd.Flag("sort")) == fromCommandLine:
 			return usageError{errors.New("--reverse sorts the keys, so it cannot be combined with --sort=false")}
+		case l.counts && (l.limit > 0 || l.values || len(l.separators) > 0):
+			return usageError{errors.New("--count counts all selected keys and prints none, so it cannot be combined with --limit, --values or --separator")}
 		case len(args) > 0:
 			l.selected.Prefix = args[0]
 		}
@@ -85,13 +91,13 @@ func separatorsInEffect(given []string) []string {
 
 // keyListing is one run of keys.
 type keyListing struct {
-	selected       *client.KeyRange
-	separators     []string
-	pattern        string
-	limit          int
-	sorted, values bool
+	selected               *client.KeyRange
+	separators             []string
+	pattern                string
+	limit                  int
+	sorted, values, counts bool
 
-	printed int   // It counts the entries that were printed.
+	printed int   // It counts the entries that were printed, or counted.
 	omitted error // It names a key whose value was not printed.
 }
 
@@ -105,6 +111,9 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 	if l.pattern != "" {
 		ctx = listfilter.Match(ctx, l.pattern)
 		limit = 0 // A page's limit counts the keys that the node examines, not the matches.
+	}
+	if l.counts {
+		return l.printCount(ctx, c, out, asJSON)
 	}
 	if len(l.separators) > 0 {
 		ctx = listfilter.WithSeparators(ctx, l.separators[1:])
@@ -128,6 +137,19 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 		keys = sortKeys(keys)
 	}
 	return printKeys(l, keys, keyPrinter(out, asJSON, terminal))
+}
+
+func (l *keyListing) printCount(ctx context.Context, c *client.Client, out io.Writer, asJSON bool) error {
+	count, err := c.Count(ctx, *l.selected)
+	if err != nil {
+		return err
+	}
+	l.printed = int(count)
+	if asJSON {
+		return json.NewEncoder(out).Encode(map[string]int64{"count": count})
+	}
+	_, err = fmt.Fprintln(out, count)
+	return err
 }
 
 // addKeyRange adds the flags --start and --end.

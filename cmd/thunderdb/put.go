@@ -54,11 +54,16 @@ as application/octet-stream.`,
 			})
 		},
 	}
-	cmd.Flags().Var((*duration)(&ttl), "ttl", "time to live, a `duration` such as 90s, 12h or 7d; a plain number is seconds")
-	annotate(cmd.Flag("ttl"), suggestFor, "--ex", "--expire", "--expires")
+	addTTL(cmd, &ttl)
 	cmd.Flags().StringVar(&contentType, "content-type", "", "media type to store with the value")
 	consistency = addConsistency(cmd)
 	return cmd
+}
+
+// addTTL adds the flag --ttl.
+func addTTL(cmd *cobra.Command, ttl *time.Duration) {
+	cmd.Flags().Var((*duration)(ttl), "ttl", "time to live, a `duration` such as 90s, 12h or 7d; a plain number is seconds")
+	annotate(cmd.Flag("ttl"), suggestFor, "--ex", "--expire", "--expires")
 }
 
 const adviceEmptyValue = `to store an empty value, pass "" as VALUE`

@@ -77,9 +77,11 @@ func (d *MassDeletion) Begin() error {
 	if err := d.Check(); err != nil {
 		return err
 	}
-	d.log(d.level, "started")
+	d.logStart()
 	return nil
 }
+
+func (d *MassDeletion) logStart() { d.log(d.level, "started") }
 
 // End logs the outcome, with further key-value pairs if err is nil.
 func (d *MassDeletion) End(err error, results ...any) {
@@ -96,7 +98,12 @@ func (d *MassDeletion) endTransaction(err error) {
 		d.End(err)
 		return
 	}
-	d.log(hclog.Info, "aborted, and has deleted nothing", "error", err)
+	d.abort("error", err)
+}
+
+// abort is End for a deletion that has certainly deleted nothing. It logs further key-value pairs.
+func (d *MassDeletion) abort(why ...any) {
+	d.log(hclog.Info, "aborted, and has deleted nothing", why...)
 }
 
 func (d *MassDeletion) log(level hclog.Level, event string, more ...any) {

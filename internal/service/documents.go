@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/errclass"
+	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -19,7 +20,7 @@ import (
 // The content types of values that were stored without one.
 const (
 	TextType   = "text/plain; charset=utf-8"
-	BinaryType = "application/octet-stream"
+	BinaryType = entryjson.BinaryType
 )
 
 // ETag returns the strong entity tag of a version.

@@ -2,9 +2,11 @@ package service
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -29,6 +31,22 @@ func (s *Session) Do(op *kv.Op) *node.Reply {
 		return s.refuse(err)
 	}
 	return s.do(op)
+}
+
+// Renew is Do for an operation that only gives a key op.Expires, if op.If holds. A missing key is kv.ErrNotFound, whatever the
+// condition.
+func (s *Session) Renew(op *kv.Op) *node.Reply {
+	renewal := command.ExpireAt(op.Key, op.Expires)
+	renewal.If = op.If
+	reply := s.Do(&renewal)
+	isMissing := reply.Err == nil && !reply.Existed
+	if errors.Is(reply.Err, kv.ErrPrecondition) {
+		isMissing = reply.Entry.Deleted || reply.Entry.Version.IsZero()
+	}
+	if isMissing {
+		reply.Err = kv.ErrNotFound
+	}
+	return reply
 }
 
 func (s *Session) do(op *kv.Op) *node.Reply {

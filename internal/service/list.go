@@ -21,6 +21,8 @@ import (
 const (
 	// PageKeys is the usual number of keys in a page.
 	PageKeys = 1000
+	// CountedKeys is the number of keys in a page that is only counted.
+	CountedKeys = 10_000
 	// PageCopies is how often a page is in memory while the node makes it: from two replicas, and merged.
 	PageCopies = 3
 
@@ -56,10 +58,8 @@ func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
 	return s.ListFrom(node.PageBuilder(anyOrderPage).From(s.node.List), req)
 }
 
-// ListAtomically is List for the page that build makes, which shows each transaction wholly or not at all.
-func (s *Session) ListAtomically(build node.PageBuilder, req node.ListRequest) (node.Page, error) {
-	return s.ListFrom(s.node.Atomic(build), req)
-}
+// Atomic is [node.Node.Atomic]. The builder must pass its listings through ListFrom.
+func (s *Session) Atomic(build node.PageBuilder) node.PageSource { return s.node.Atomic(build) }
 
 // anyOrderPage is a [node.PageBuilder] that continues past deleted keys for unsortedPatience.
 func anyOrderPage(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {

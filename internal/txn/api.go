@@ -132,18 +132,6 @@ func (l *Layer) BuildPage(ctx context.Context, lister node.Lister, req node.List
 	return l.pages.Read(ctx, lister, req, build)
 }
 
-// Clear deletes in one transaction the keys that list returns for a database; see [keyspace.Clear]. A nil Layer
-// deletes none.
-func (l *Layer) Clear(ctx context.Context, db int, list func() node.Page) (ok bool, err error) {
-	if l == nil {
-		return false, nil
-	}
-	if err := l.Enabled(); err != nil {
-		return false, err
-	}
-	return keyspace.Clear(ctx, l.journals, db, list)
-}
-
 // Inline makes a Get return a large collection in inline form, read atomically, or kv.ErrTooLarge if
 // that exceeds Config.MaxValue. Its result must go through [Inlined]. Other operations stay unchanged.
 func (l *Layer) Inline(op *kv.Op) {

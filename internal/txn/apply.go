@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
@@ -73,7 +72,7 @@ func (b *batch) apply(ctx context.Context) {
 // applyWrites makes the attempt's writes the cache's committed state.
 func (b *batch) applyWrites() {
 	e := b.e
-	e.listings.Save(b.keys, b.stampOf)
+	e.listings.Save(b.keys, b.now, b.stampOf)
 	for _, k := range b.keys {
 		k.WantClaim = false
 		k.WantRenewal = false
@@ -81,7 +80,6 @@ func (b *batch) applyWrites() {
 			continue
 		}
 		b.cache.CommitKey(k, e.journal.Seq)
-		e.lastWrites[namespace.Of(k.Entry.Key)] = e.journal.Seq
 		if committed := b.l.cfg.Committed; committed != nil {
 			committed(&k.Entry)
 		}

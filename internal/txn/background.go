@@ -78,8 +78,6 @@ type runState struct {
 	foundKeys int
 	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
 	fetches, guessAfter int
-	// locksDatabases is set while the run has the executor's databaseLock.
-	locksDatabases bool
 }
 
 // attemptState is the part of runState that each attempt starts afresh.
@@ -94,6 +92,8 @@ type attemptState struct {
 	completed bool
 	// locked is set once the attempt has locked the wanted keys, and frozenEarly if it took effect at that moment.
 	locked, frozenEarly bool
+	// locksRanges is set once it has taken the executor's rangeLock, and scannedLate once its program has scanned.
+	locksRanges, scannedLate bool
 	// lockedUntil is zero unless the program runs under locks.
 	lockedUntil time.Time
 	// claimsFreshUntil is zero unless the attempt has claimed its keys before the program ran.
@@ -126,8 +126,8 @@ type backgrounds struct {
 	// lastLongCommit is the journal's seq when the last long run ended.
 	lastLongCommit uint64
 
-	locks     map[string]keyLock
-	databases databaseLock
+	locks  map[string]keyLock
+	ranges rangeLock
 	// awaitingLocks has the runs that wait for many locks, oldest first.
 	awaitingLocks []*background
 	// lastInQueue has the last place in the queue for each key.
@@ -243,7 +243,6 @@ func (g *background) extensible() bool { return g.template.Extensible && !g.temp
 // attempts runs the request until it has a result, or needs more memory.
 func (g *background) attempts(task *work.Task) error {
 	g.task = task
-	defer g.releaseDatabases() // It may wait for memory next.
 	defer func() { g.attemptState = attemptState{} }()
 	for {
 		err := g.attempt()
@@ -315,6 +314,11 @@ func (g *background) attempt() error {
 
 // prepare gives an attempt its time, and what keeps it from repeating a conflict.
 func (g *background) prepare(ctx context.Context) error {
+	if len(g.scanned) > 0 {
+		if err := g.lockRanges(g.scanned); err != nil {
+			return err
+		}
+	}
 	switch {
 	case g.reread != nil:
 		return g.shareInBatch(g.reread)
@@ -512,7 +516,6 @@ func (g *background) Finish() {
 	g.e.backgrounds.noteEnd(g, g.e.journal.Seq)
 	g.stop()
 	g.unlock()
-	g.unlockDatabases()
 	g.closeView()
 	g.unpin()
 	g.leaveQueue()

@@ -41,6 +41,8 @@ type runSummary struct {
 	discarded bool
 	// frozen is set if it froze its keys before its program ran.
 	frozen bool
+	// hasRanges is set if it depends on a range.
+	hasRanges bool
 }
 
 // commitPlan says which steps a run takes to commit, in the order of the fields.
@@ -59,8 +61,8 @@ type commitPlan struct {
 
 // planCommit returns the cheapest safe way to commit a run. stageBytes is Config.StageBytes.
 func planCommit(s runSummary, stageBytes int) commitPlan {
-	unmergeable := s.keys > maxKeys || s.discarded || s.frozen
-	if s.readOnly && s.simultaneous {
+	unmergeable := s.keys > maxKeys || s.discarded || s.frozen || s.hasRanges
+	if s.readOnly && s.simultaneous && !s.hasRanges {
 		return commitPlan{}
 	}
 	if s.readOnly && unmergeable {
@@ -90,6 +92,7 @@ func (g *background) summarize(run *Tx, answer Answer) runSummary {
 		readOnly:     !run.wrote() && run.block == nil && !pinned,
 		simultaneous: len(keys) <= 1 && !g.locked || onlyReread,
 		discarded:    run.reply.discarded,
+		hasRanges:    len(run.ranges) > 0,
 	}
 }
 
@@ -283,8 +286,12 @@ func (g *background) stage(run *Tx, began int64) error {
 	return nil
 }
 
-// validateAside freezes some claimed keys, and checks that all keys were as the run has read them at that moment.
+// validateAside freezes some claimed keys, and checks that all keys and ranges were as the run has read them at that moment.
 func (g *background) validateAside(run *Tx, toFreeze []*cache.Key) error {
+	tookEffect := g.w.now
+	if !g.frozenEarly {
+		tookEffect = g.e.l.node.Now()
+	}
 	var refused error
 	if err := g.call(func(context.Context) { refused = g.freeze(run, toFreeze) }); err != nil {
 		return err
@@ -295,6 +302,9 @@ func (g *background) validateAside(run *Tx, toFreeze []*cache.Key) error {
 	g.task.SetUrgent(g.locked || len(toFreeze) > 0)
 	store := g.w.l.store
 	began := time.Now()
+	if err := g.validateRanges(run, tookEffect); err != nil {
+		return err
+	}
 	locksReads := g.locked
 	var changed []string
 	for part := range slices.Chunk(g.w.keys, storage.RoundTripOps) {

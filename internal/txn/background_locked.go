@@ -52,6 +52,11 @@ func (g *background) prepareLocked(ctx context.Context) error {
 	if err := p.claim(); err != nil {
 		return err
 	}
+	if len(g.scanned) > 0 {
+		if err := g.idle(g.scanAgain); err != nil {
+			return err
+		}
+	}
 	if err := g.idle(p.lock); err != nil {
 		return err
 	}
@@ -337,7 +342,7 @@ func (g *background) confirmFreeze(run *Tx, readOnly bool) error {
 		return needsFreezing(k) && g.e.backgrounds.locks[string(k.Entry.Key)] != keyLock{g, lockFrozen}
 	}
 	return g.callIfActive(func() {
-		readsAsExpected := len(g.requested) == 0 && run.block == nil && !g.view.Changed()
+		readsAsExpected := len(g.requested) == 0 && !g.scannedLate && run.block == nil && !g.view.Changed()
 		writesAsExpected := readOnly || !slices.ContainsFunc(g.w.keys, unfrozen)
 		g.frozenEarly = g.frozenAt != 0 && readsAsExpected && writesAsExpected
 		if !g.frozenEarly {

@@ -32,7 +32,7 @@ type queuePlace struct {
 
 // awaitEarlierRuns joins the queue, and waits for the runs ahead. A run keeps its place after a conflict.
 func (g *background) awaitEarlierRuns(keys []string) error {
-	if !isQueued(len(keys)) || g.locksDatabases {
+	if !isQueued(len(keys)) || g.locksRanges {
 		return nil
 	}
 	defer g.noteWait(time.Now())

@@ -24,6 +24,9 @@ type contention struct {
 	// wanted has the keys that the next attempt locks. If reread is set, it gets them from one batch instead.
 	wanted map[string]keyUse
 	reread []string
+	// scanned has the scans of the previous attempt, and rangeConflicts counts the attempts that have found a range changed.
+	scanned        rangeScans
+	rangeConflicts int
 	// bypassed is set once a key has changed although the run had locked it.
 	bypassed bool
 	// mayDiscard is set if the program has called [Tx.ReadOnly].
@@ -88,6 +91,9 @@ func (g *background) planRetry() {
 	g.conflicts++
 	g.wanted = next
 	g.reread = nil
+	if len(g.w.scans) > 0 {
+		g.scanned = g.w.scans
+	}
 	if g.conflicts == 1 && g.mayReread() {
 		g.reread = slices.Collect(maps.Keys(next))
 	}

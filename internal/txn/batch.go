@@ -39,6 +39,8 @@ type batch struct {
 	absent    []*cache.Page
 	// cutReads is set once a fetch has stopped at large values.
 	cutReads bool
+	// rangeConflicts counts the attempts that have found a range changed.
+	rangeConflicts int
 }
 
 // attempt is one execution of a batch.
@@ -71,6 +73,8 @@ type attempt struct {
 	predicted []string
 	// peeked has the keys that it has read from one replica.
 	peeked []*cache.Key
+	// ranges has those that its runs depend on.
+	ranges []rangeRead
 	// extraParts counts the parts of sequences beyond the first of each.
 	extraParts int
 }
@@ -167,8 +171,8 @@ func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
 		return true, nil
 	}
 
-	// 3. Validate that the claims are intact, and the other keys unchanged. The batch takes effect at the start
-	// of this step, so a blind write that replaces a claim later is ordered after it.
+	// 3. Validate that the claims are intact, and the other keys and the ranges unchanged. The batch takes effect at
+	// the start of this step, so a blind write that replaces a claim later is ordered after it.
 	b.stamp = e.listings.Stamp()
 	backlog := e.writer.Backlog()
 	pending := b.prepareCommit()
@@ -252,7 +256,7 @@ func (b *batch) execute(ctx context.Context) {
 	var missed []turn
 	for i, r := range sessions.Queue() {
 		full := b.bytes > batchBytes || b.missed.Len() > queueKeys // Further keys would be fetched in vain.
-		if i > 0 && (full || time.Since(b.started) > batchTime) {
+		if i > 0 && (full || b.hasEnoughRanges() || time.Since(b.started) > batchTime) {
 			break
 		}
 		missed = b.serve(ctx, turn{request: r}, true, missed)

@@ -47,6 +47,9 @@ const (
 	endFailed
 )
 
+// isFinal reports whether what a run has read may decide its request.
+func (e ending) isFinal() bool { return e == endDone || e == endBlocked || e == endFailed }
+
 // endingOf returns the ending of a run that has an error, or endDone for nil.
 func endingOf(err error) ending {
 	switch {

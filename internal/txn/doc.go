@@ -26,7 +26,8 @@
 //   - background.go runs a request that is too long for a batch, with background_read.go, background_commit.go,
 //     merge.go and locks.go. After a conflict, background_retry.go, background_queue.go, background_locked.go and
 //     diversion.go keep other writers from causing the next one.
-//   - database_lock.go lets a background run exclude the other writers of whole databases.
+//   - range.go gives a program the keys of a range, and the files that start with range_ scan, validate and lock it. flush.go
+//     uses that to empty a small database.
 //   - priority.go delays other writers for a client whose WATCH keeps failing.
 //   - foreign.go, pull.go and handoff.go move keys between journals.
 //   - writethrough.go stores keys before the reply if there are few replicas, and degraded.go handles a journal that is down.

@@ -60,6 +60,7 @@ func (b *batch) fetchShared(ctx context.Context, missed []turn) {
 	if slices.ContainsFunc(missed, b.needsSizes) {
 		extent = untilLarge
 	}
+	b.extendScans(ctx)
 	b.fetchMissed(ctx, "", extent)
 }
 

@@ -59,6 +59,7 @@ func (g *background) lock(key string, mode lockMode) {
 func (g *background) unlock() {
 	g.frozenAt = 0
 	g.stopAwaitingLocks()
+	g.unlockRanges()
 	g.unlockUpTo(lockFrozen)
 }
 
@@ -108,14 +109,14 @@ func (g *background) takeLocks(keys []string) bool {
 	return true
 }
 
-// mustAwaitLock reports whether another run has the lock on a key or its database, or comes first for it.
+// mustAwaitLock reports whether another run has the lock on a key or its range, or comes first for it.
 func (g *background) mustAwaitLock(key string) bool {
 	all := &g.e.backgrounds
-	if all.databases.excludes([]byte(key), g) {
+	if all.ranges.excludes([]byte(key), g) {
 		return true
 	}
 	for _, earlier := range all.awaitingLocks {
-		if earlier == g || all.databases.holder == g {
+		if earlier == g || all.ranges.holder == g {
 			break
 		}
 		if _, wanted := earlier.wanted[key]; wanted {

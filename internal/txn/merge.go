@@ -60,8 +60,9 @@ func (g *background) claim(tx *Tx, keys []*cache.Key) {
 
 // claimKey makes a batch claim a key, or renew its claim. It returns nil if it has aborted tx instead.
 func (g *background) claimKey(tx *Tx, name []byte) *cache.Key {
-	// The holder of the lock validates an unclaimed key by its stored version, which a claim would change.
-	if g.e.backgrounds.excludes(lockWrites, name, g) && g.e.heldKey(name) == nil {
+	// The holder of a lock validates an unclaimed key by its stored version, which a claim would change.
+	isLocked := g.e.backgrounds.excludes(lockWrites, name, g) || g.e.backgrounds.ranges.excludes(name, g)
+	if isLocked && g.e.heldKey(name) == nil {
 		tx.Abort(errLocked)
 		return nil
 	}

@@ -281,6 +281,6 @@ func (m backgroundMeter) data(c *counts) error {
 	const storeCopies = 2
 	w := m.g.w
 	m.SetHeadroom(storeCopies * budget.GateWeight(min(c.written, w.l.cfg.MaxValue)))
-	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*privateKeyBytes
+	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*privateKeyBytes + w.scans.bytes()
 	return m.Use(work.Data, w.cache.Bytes()+c.written+overhead+m.g.view.Bytes())
 }

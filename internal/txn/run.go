@@ -150,6 +150,9 @@ func (b *batch) evaluate(ctx context.Context, r *session.Request, mode guessMode
 	if tx.err == nil {
 		ev.result.Lease, tx.err = b.lease(r, tx, answer)
 	}
+	if len(tx.ranges) > 0 && tx.ending().isFinal() {
+		b.ranges = append(b.ranges, tx.ranges...)
+	}
 	return ev
 }
 
@@ -314,7 +317,7 @@ func (b *batch) checkUse(tx *Tx, key []byte) error {
 }
 
 func (b *batch) checkWrite(tx *Tx, key []byte) error {
-	if b.e.backgrounds.excludes(lockWrites, key, tx.merges) || b.e.backgrounds.databases.excludes(key, tx.merges) {
+	if b.e.backgrounds.excludes(lockWrites, key, tx.merges) || b.e.backgrounds.ranges.excludes(key, tx.merges) {
 		return errLocked
 	}
 	return b.e.priorities.checkWrite(tx, key)

@@ -15,6 +15,8 @@ import (
 type Substrate interface {
 	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
 	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+	ScanRange(ctx context.Context, keys kv.Ranges, order node.Order, want int) (node.RangePage, error)
+	GCThreshold(ctx context.Context) (int64, error)
 	Peek(ctx context.Context, key []byte) (kv.Entry, error)
 	Now() int64
 	PinTombstones() (since int64, release func())

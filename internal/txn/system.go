@@ -22,8 +22,6 @@ func systemPrograms() map[string]Program {
 	programs := map[string]Program{}
 	for name, method := range map[string]func(system, [][]byte) ([]byte, error){
 		format.CountProgram:    system.countClaims,
-		format.ClearProgram:    system.markLastWrite,
-		format.ClearDBProgram:  system.clearDatabases,
 		format.PauseProgram:    system.pauseJournal,
 		format.SettleProgram:   system.checkpoint,
 		format.TouchProgram:    system.touchKeys,
@@ -100,44 +98,6 @@ func (s system) countClaims(args [][]byte) ([]byte, error) {
 	claims.Exact = checked && e.knowsAllClaims()
 	claims.Strays = e.sweeper.Leftovers.MayHaveStrayClaims()
 	return claims.Encode(args), nil
-}
-
-// markLastWrite answers with the mark for clearDatabases.
-func (s system) markLastWrite([][]byte) ([]byte, error) {
-	var mark Encoder
-	mark.Uint(s.e.journal.LastWrite)
-	return mark, nil
-}
-
-// clearDatabases takes a range of databases, a mark and keys. It deletes the keys unless a transaction has written to
-// those databases since the mark, and answers whether it has done so. The range has two bytes: the first database, and
-// the one after the last.
-func (s system) clearDatabases(args [][]byte) ([]byte, error) {
-	if len(args) < 2 || len(args[0]) != 2 {
-		return nil, format.ErrMalformed
-	}
-	first, end := namespace.ID(args[0][0]), namespace.ID(args[0][1])
-	if first >= end || end > namespace.Databases {
-		return nil, format.ErrMalformed
-	}
-	mark := Decode(args[1]).Uint()
-	headLost := mark > s.e.journal.LastWrite
-	committed := slices.Max(s.e.lastWrites[first:end]) > mark
-	pending := slices.ContainsFunc(s.tx.batch().keys, func(k *cache.Key) bool {
-		db := namespace.Of(k.Entry.Key)
-		return k.Next != nil && first <= db && db < end
-	})
-	quiet := !headLost && !committed && !pending
-	if quiet {
-		names := args[2:]
-		s.prefetch(names)
-		for _, name := range names {
-			s.tx.Delete(name)
-		}
-	}
-	var answer Encoder
-	answer.Bool(quiet)
-	return answer, nil
 }
 
 // pauseJournal answers whether it has paused the executor and, with an argument, whether all is written back.

@@ -30,9 +30,6 @@ func (e *executor) takeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for id := range e.lastWrites { // The head does not say which namespaces its last write has changed.
-		e.lastWrites[id] = e.journal.LastWrite
-	}
 	e.sweeper.TakeOver(&e.journal.Head)
 	if unclean {
 		e.sweeper.Leftovers.RequestScan()

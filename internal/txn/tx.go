@@ -36,6 +36,8 @@ type workspace struct {
 	// keys has the keys that the current attempt has used, and pages the pages that it has written.
 	keys  []*cache.Key
 	pages []*cache.Page
+	// scans has what the stores had in the ranges that runs have asked for.
+	scans rangeScans
 	// invalidated counts the attempts of a batch that have found a key changed.
 	invalidated attemptCounter
 }
@@ -72,6 +74,8 @@ type host interface {
 	checkTree(tx *Tx, tree collection.TreeID) bool
 	// fetch caches a missed key or page, or marks it as failed, or returns why the run must end instead.
 	fetch(tx *Tx, needed string) error
+	// extendScan scans more of a range of which the run needs a number of keys, or returns why the run must end instead.
+	extendScan(tx *Tx, s *rangeScan, needed int) error
 	// receipt returns that of the journal's last commit.
 	receipt() *kv.Receipt
 	// awaited reports whether a key is known to have waiters.
@@ -101,6 +105,7 @@ type Tx struct {
 	// keyWrites and pageWrites have one element for each key and page that the run has written.
 	keyWrites  []keyWrite
 	pageWrites []pageWrite
+	ranges     []rangeRead
 	used       usage
 	guesses    guesses
 	reply      replyState

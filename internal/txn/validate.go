@@ -142,7 +142,7 @@ func (b *batch) validate(ctx context.Context, pending *journal.Commit) (valid bo
 	return false, err
 }
 
-// validateKeys reports whether the claims that the attempt has used are intact, and its other keys unchanged.
+// validateKeys reports whether the claims that the attempt has used are intact, and its other keys and its ranges unchanged.
 // During a recheck, it also looks at the keys that have waiters.
 func (b *batch) validateKeys(ctx context.Context, checkEpoch bool) (valid bool, err error) {
 	e := b.e
@@ -159,14 +159,15 @@ func (b *batch) validateKeys(ctx context.Context, checkEpoch bool) (valid bool, 
 		ops = append(ops, storage.GetOp(format.HeadKey(b.journal)))
 	}
 	b.l.store.Before(StepValidate)
+	awaitRanges := b.startRangeChecks(ctx, keys[:used])
 	results := b.l.store.DoAll(ctx, ops)
+	valid = awaitRanges()
 	if checkEpoch {
 		if err := e.journal.Verify(&results[len(keys)]); err != nil {
 			return false, err
 		}
 	}
 
-	valid = true
 	for i, k := range keys {
 		if err := storage.ReadError(&results[i]); err != nil {
 			b.fail(k.Entry.Key, err)

@@ -75,6 +75,8 @@ type Watcher struct {
 	wake    chan struct{} // capacity 1
 	timer   *time.Timer
 	started Cursor
+	// holdsTombstones is set if its client may resume by a listing of changes.
+	holdsTombstones bool
 	// progress is when the client last took or read events, in Unix nanoseconds.
 	progress atomic.Int64
 
@@ -126,6 +128,7 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 		return nil, fmt.Errorf("%w: watch a single key, or only future changes with scan=false in the HTTP API", kv.ErrNoScan)
 	}
 	w := &Watcher{Options: opts, wake: make(chan struct{}, 1), timer: time.NewTimer(Heartbeat), changes: map[string]queued{}}
+	w.holdsTombstones = opts.needsListing() && !h.node.Evicts()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stopped {

@@ -35,6 +35,7 @@ func newSingle(t testing.TB) *single {
 	return n
 }
 
+func (*single) HoldTombstones()                              {}
 func (*single) PinTombstones() (int64, func())               { return 0, func() {} }
 func (*single) Members() ([]string, int)                     { return []string{"n"}, 0 }
 func (*single) Flushes() (f [namespace.Databases]uint64)     { return f }

@@ -47,6 +47,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"repeated keys":       (*search).startRepeatedKeys,
 	walksWorkload:         (*search).startWalks,
 	"folder":              (*search).startFolder,
+	"ranges":              (*search).startRanges,
 	"counters":            (*search).startCounters,
 	"messages":            (*search).startMessages,
 	"races":               (*search).startRaces,

@@ -73,6 +73,7 @@ func (o *Options) durations() retention.Durations {
 		ExportMargin: least + 2*third,
 		Normal:       o.Grace,
 		Max:          heldGraces * o.Grace,
+		Watch:        heldGraces * o.Grace,
 		RestoreHold:  o.Grace,
 	}
 }

@@ -57,7 +57,7 @@ var taskFaults = []struct {
 		c.fail("save flushes", "n2")
 		must(c.t, c.Node("n1").Flush(c.t.Context(), 0))
 	}},
-	{task: "saving the time of the last export", cause: func(c *taskCluster) {
+	{task: "saving the time of the last export or watch", cause: func(c *taskCluster) {
 		c.fail("save lastexport", "n2")
 		_, err := c.Node("n2").List(c.t.Context(), node.ListRequest{Limit: 1, Retain: true})
 		must(c.t, err)

@@ -1,9 +1,9 @@
 package nodetest
 
 import (
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -130,97 +130,81 @@ func (c *txnCluster) inDatabase(through string, db int, args ...string) string {
 	return c.pipeline(through, []string{"SELECT", fmt.Sprint(db)}, args)[1]
 }
 
-// clearAround tries a small flush of a database, calls meanwhile after its listing, and reports whether it has succeeded.
-func (c *txnCluster) clearAround(through string, db int, meanwhile func()) bool {
-	p := c.process(through)
-	cleared, err := p.layer.Clear(c.t.Context(), db, func() node.Page {
-		page, err := p.Node.List(c.t.Context(), node.ListRequest{DB: db, Limit: 100})
-		must(c.t, err)
-		meanwhile()
-		return page
-	})
-	must(c.t, err)
-	return cleared
+// expectSmallFlush flushes a database, and fails the test unless a transaction has done that.
+func (c *txnCluster) expectSmallFlush(through string, db int) {
+	c.t.Helper()
+	if isFlushed, err := c.process(through).layer.Flush(c.t.Context(), db); !isFlushed || err != nil {
+		c.t.Errorf("the transaction has not flushed database %d: %v", db, err)
+	}
 }
 
-func TestSmallFlushYieldsOnlyToWritesInItsDatabase(t *testing.T) {
+func TestSmallFlushIsATransactionBesideWritersOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		for _, test := range []struct {
-			flushed, written int
-			command          []string
-			cleared          bool
-		}{
-			{1, 0, []string{"RENAME", "a", "b"}, true},
-			{0, 1, []string{"RENAME", "a", "b"}, true},
-			{1, 0, pushes("large", 0, 600), true},
-			{1, 1, []string{"COPY", "a", "b", "DB", "2"}, true},
-			{1, 1, []string{"RENAME", "a", "b"}, false},
-			{1, 0, []string{"COPY", "a", "b", "DB", "1"}, false},
-			{2, 0, []string{"MOVE", "a", "2"}, false},
-			{1, 1, []string{"MOVE", "a", "2"}, false},
-			{1, 1, []string{"EVAL", "for i = 1, 1100 do redis.call('SET', i, 'v') end", "0"}, false}, // a background run
-			{node.AllDatabases, 1, []string{"RENAME", "a", "b"}, false},
-		} {
-			c.expect("OK", "n1", "FLUSHALL")
-			c.inDatabase("n1", 0, "SET", "a", "v")
-			c.inDatabase("n1", 1, "SET", "a", "v")
-			cleared := c.clearAround("n2", test.flushed, func() {
-				if reply := c.inDatabase("n3", test.written, test.command...); failed(reply) {
-					t.Fatalf("%s: %s", test.command[0], reply)
-				}
-			})
-			if cleared != test.cleared || cleared && c.inDatabase("n1", test.flushed, "DBSIZE") != "0" {
-				t.Errorf("the flush of database %d beside %s in %d: cleared is %t, or keys are left", test.flushed, test.command[0], test.written, cleared)
-			}
-		}
-	})
-}
-
-func TestSmallFlushYieldsToWritesOfAnEarlierExecutor(t *testing.T) {
-	t.Parallel()
-	for _, renames := range []bool{false, true} {
-		txnRounds(t, fmt.Sprint(renames), Options{}, func(t *testing.T, c *txnCluster) {
-			executor, others := c.bystanders()
-			c.inDatabase(others[0], 1, "MSET", "a", "v", "c", "v")
-			cleared := c.clearAround(others[0], 1, func() {
-				if renames {
-					c.inDatabase(others[0], 1, "RENAME", "a", "b")
-				}
-				c.Kill(executor)
-				c.Await("a write at the next executor", func() error {
-					if reply := c.do(others[0], "MSET", "x", "v", "y", "v"); reply != "OK" {
-						return errors.New(reply)
-					}
-					return nil
-				})
-			})
-			if cleared == renames {
-				t.Errorf("cleared is %t", cleared)
+	for flushed, written := range map[int]int{0: 1, 1: 0} {
+		txnRounds(t, fmt.Sprint("database ", flushed, " "), slowLinks, func(t *testing.T, c *txnCluster) {
+			c.inDatabase("n1", flushed, "MSET", "a", "v", "{b}", "v")
+			stopPlain := c.keepWriting(0, func(n int) { c.inDatabase("n1", written, "SET", fmt.Sprint("k", n), "v") })
+			defer stopPlain()
+			stopAtomic := c.keepWriting(0, func(n int) { c.inDatabase("n3", written, "MSET", fmt.Sprint("a", n), "v", fmt.Sprint("b", n), "v") })
+			defer stopAtomic()
+			c.expectSmallFlush("n2", flushed)
+			if keys := c.inDatabase("n1", flushed, "KEYS", "*"); keys != "[]" {
+				t.Errorf("the keys %s are left", keys)
 			}
 		})
 	}
 }
 
-func TestSmallFlushYieldsToWritesInItsBatch(t *testing.T) {
+func TestSmallFlushDeletesTheWritesOfAnEarlierExecutor(t *testing.T) {
 	t.Parallel()
-	for _, written := range []int{0, 1} {
-		txnRounds(t, fmt.Sprint(written), Options{}, func(t *testing.T, c *txnCluster) {
-			executor, others := c.bystanders()
-			c.inDatabase(executor, 1, "SET", "listed", "v")
-			c.inDatabase(executor, 2, "SET", "a", "v")
-			// The node opens its session at journal 0, and then falls idle, so that its next frame is the first in the batch.
-			c.inDatabase(others[1], 2, "MOVE", "a", "3")
-			c.Pass(time.Second)
-			var set <-chan string
-			cleared := c.clearAround(others[0], 1, func() {
-				c.stallExecutor(executor, time.Second)
-				set = c.start(func() string { return c.inDatabase(others[1], written, "MSETNX", "x", "v", "y", "v") })
-				c.Pass(100 * time.Millisecond)
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		executor, others := c.bystanders()
+		c.accept(others[0], "MSET", "a", "v", "c", "v")
+		c.accept(others[0], "RENAME", "a", "b")
+		c.Kill(executor)
+		c.expectSmallFlush(others[0], node.AllDatabases)
+		c.expect("[]", others[1], "KEYS", "*")
+	})
+}
+
+// A flush must not keep one write of a client, and delete its next. Only a flush in MULTI may fail instead.
+func TestFlushDeletesTheFirstWritesOfASteadyWriter(t *testing.T) {
+	t.Parallel()
+	for _, pause := range []time.Duration{0, 15 * time.Millisecond} {
+		for _, inMulti := range []bool{false, true} {
+			txnRounds(t, fmt.Sprint(pause, " ", inMulti, " "), slowLinks, func(t *testing.T, c *txnCluster) {
+				for round := range 8 {
+					c.fillTree(50, noOptions)
+					key := func(n int) string { return fmt.Sprint("written/", round, "/", n) }
+					stop := c.keepWriting(pause, func(n int) { c.accept("n3", "SET", key(n), "v") })
+					c.Pass(time.Duration(10+round) * time.Millisecond)
+					c.flushBesideWriter(inMulti)
+					c.Pass(10 * time.Millisecond)
+					var exists string
+					for n := range stop() {
+						exists += c.do("n1", "EXISTS", key(n))
+					}
+					if strings.Contains(exists, "10") {
+						t.Fatalf("of the consecutive writes, these exist: %s", exists)
+					}
+				}
 			})
-			if reply := <-set; reply != "1" || cleared != (written == 0) {
-				t.Errorf("cleared is %t, and MSETNX has answered %s", cleared, reply)
-			}
-		})
+		}
+	}
+}
+
+func (c *txnCluster) flushBesideWriter(inMulti bool) {
+	c.t.Helper()
+	if !inMulti {
+		c.expect("OK", "n2", "FLUSHDB")
+		c.expect("0", "n2", "EXISTS", "tree/00000")
+		return
+	}
+	conn := c.dial("n2")
+	defer conn.close()
+	reply := conn.multi([]string{"FLUSHDB"}, []string{"SET", "k", "v"})
+	isRefused := strings.HasPrefix(reply, "-TRYAGAIN") && strings.HasSuffix(reply, "by itself, outside MULTI")
+	if reply != "[OK OK]" && !isRefused {
+		c.t.Errorf("EXEC has answered %s", reply)
 	}
 }

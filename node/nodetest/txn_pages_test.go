@@ -205,16 +205,30 @@ func TestPageIsServedWhileJournalsOfOtherKeysHaveNoQuorum(t *testing.T) {
 	}
 }
 
-func TestPageIsBuiltOnceIfItMattersOnlyAsTheLast(t *testing.T) {
+func TestLongListingStartsItsSnapshotAfterThePageThatMeetsATransaction(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		for limit, want := range map[int]int{1: 1, 10: 2} {
-			req := folderRequest
-			req.Limit = limit
-			req.AtomicOnlyIfComplete = true
-			if _, builds := c.listAtomically("n2", req, func(int) { c.accept("n1", incrAll("f/a", "f/b")...) }); builds != want {
-				t.Errorf("a page of up to %d of 2 keys was built %d times, want %d", limit, builds, want)
+		c.accept("n1", "MSET", "f/a", "0", "f/b", "0", "f/c", "0")
+		var pages []int // of each build
+		build := func(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {
+			c.accept("n1", incrAll("f/a", "f/b")...)
+			pages = append(pages, 0)
+			for {
+				page, err := list(ctx, req)
+				if err != nil {
+					return page, err
+				}
+				pages[len(pages)-1]++
+				if page.Complete {
+					return page, nil
+				}
+				req.Cursor = page.Cursor
 			}
+		}
+		_, err := c.Node("n2").Atomic(build)(t.Context(), node.ListRequest{Prefix: []byte("f/"), Order: node.ByKey, Limit: 1, AllNames: true})
+		must(t, err)
+		if want := []int{1, 3}; !slices.Equal(pages, want) {
+			t.Errorf("the builds have listed %v pages, want %v", pages, want)
 		}
 	})
 }

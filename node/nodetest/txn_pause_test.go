@@ -213,37 +213,6 @@ func TestNoJournalCarriesAnythingAcrossASmallFlush(t *testing.T) {
 	})
 }
 
-// With a request timeout above the minute for which a pause lasts, the deletion waits for a busy journal 0.
-func TestSmallFlushDoesNotOutlastItsPause(t *testing.T) {
-	t.Parallel()
-	txnRounds(t, "", Options{Grace: time.Hour, OutageGrace: time.Hour}, func(t *testing.T, c *txnCluster) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		defer cancel()
-		tag := c.tags(1)[0]
-		c.expect("1", "n2", "RPUSH", tag+"from", "job")
-		executor, _ := c.someExecutor() // also creates "first", so that the stalled transaction writes nothing
-		p := c.process(executor)
-		var renamed <-chan string
-		cleared, _ := p.layer.Clear(ctx, 0, func() node.Page {
-			page, err := p.Node.List(ctx, node.ListRequest{Limit: 10})
-			must(t, err)
-			c.stallExecutor(executor, 70*time.Second)
-			renamed = c.start(func() string {
-				c.Pass(65 * time.Second)
-				return c.do("n3", "RENAME", tag+"from", tag+"to")
-			})
-			return page
-		})
-		if got := <-renamed; got != "OK" {
-			t.Fatalf("RENAME after the pause has expired: %s", got)
-		}
-		c.Pass(10 * time.Second)
-		if left := c.do("n2", "EXISTS", "first", tag+"to"); cleared || left != "2" {
-			t.Errorf("cleared is %v, and %s of 2 keys are left", cleared, left)
-		}
-	})
-}
-
 func TestExportLeavesTreesAtTheirHomes(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {

@@ -298,3 +298,48 @@ func TestWatchResumesOrResyncs(t *testing.T) {
 		}
 	})
 }
+
+// watchBriefly opens a watch and closes it. It returns the cursor of its first event.
+func (c *txnCluster) watchBriefly(through string, opts watch.Options) watch.Cursor {
+	c.t.Helper()
+	w, err := c.process(through).Service.Watches.Watch(c.t.Context(), opts)
+	must(c.t, err)
+	defer w.Close()
+	events, err := w.Next(c.t.Context(), nil)
+	must(c.t, err)
+	return events[0].Cursor
+}
+
+func TestWatchOfAPrefixResumesAfterAPauseAndARestart(t *testing.T) {
+	t.Parallel()
+	prefix := watch.Scope{Key: "w/", Prefix: true}
+	resumed := []string{"deleted w/deleted", "synced"}
+	resynced := []string{"resync", "put w/kept 1", "synced"}
+	for name, test := range map[string]struct {
+		opts watch.Options
+		want []string
+	}{
+		"a prefix ":                {watch.Options{Scope: prefix}, resumed},
+		"a prefix without a scan ": {watch.Options{Scope: prefix, SkipScan: true}, resynced},
+		"one key ":                 {watch.Options{Scope: watch.Scope{Key: "w/kept"}}, resynced},
+	} {
+		txnRounds(t, name, Options{}, func(t *testing.T, c *txnCluster) {
+			must(t, c.Put("n1", "w/kept", "1", ""))
+			must(t, c.Put("n1", "w/deleted", "1", ""))
+			c.Pass(20 * time.Second)
+			cursor := c.watchBriefly("n1", test.opts)
+			must(t, c.Delete("n1", "w/deleted", ""))
+			for _, name := range three {
+				c.Stop(name)
+			}
+			for _, name := range three {
+				c.Restart(name)
+			}
+			c.AwaitSettled()
+			c.Pass(3 * time.Minute)
+			if got := c.startMirror(cursor, "n2").events(); !slices.Equal(got, test.want) {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}

@@ -104,7 +104,7 @@ type Command struct {
 func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {
 	return Command{
 		Spec:   Spec{Name: name, Arity: arity, Keys: keys, Summary: summary},
-		Access: access, Run: run, function: "redis " + name,
+		Access: access, Run: run, function: functionOf(name),
 	}
 }
 

@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
@@ -21,6 +22,11 @@ func expireCommands() []Command {
 		define("expiretime", 2, oneKey, Read, expireTime(1000), "Returns a key's expiry time in Unix seconds.").foldable(),
 		define("pexpiretime", 2, oneKey, Read, expireTime(1), "Returns a key's expiry time in Unix milliseconds.").foldable(),
 	}
+}
+
+// ExpireAt returns the operation of PEXPIREAT, which makes a key of any type expire at a Unix millisecond.
+func ExpireAt(key []byte, expires int64) kv.Op {
+	return updateOp(key, functionOf("pexpireat"), [][]byte{strconv.AppendInt(nil, expires, 10)})
 }
 
 // parseExpiry parses the argument of an expiry option, and returns the expiry time in Unix milliseconds. unit

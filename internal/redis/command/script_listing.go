@@ -29,8 +29,7 @@ const (
 // fetchedListings is what a request has read from the cluster.
 type fetchedListings struct {
 	bySelection map[Selection]*listing
-	scanned     keyscan.Place   // It is the end of the last page of SCAN.
-	toFlush     *storedKeysByDB // It is nil until the databases that the job flushes are locked and listed.
+	scanned     keyscan.Place // It is the end of the last page of SCAN.
 	bytes       int
 }
 
@@ -54,7 +53,7 @@ type listings struct {
 	byPartition   map[int][]int
 	indexed       int
 	pages, random int // calls of SCAN and RANDOMKEY
-	flushed       txn.Databases
+	flushed       [namespace.Databases]bool
 	// counts is valid if counted is set. Each run counts again, because it corrects them with the keys as it has found them.
 	counts  []node.KeyCount
 	counted bool
@@ -80,20 +79,17 @@ func (h *host) fetch(s Selection) (*listing, error) {
 	}
 	tx.AllowReads()
 	if err := h.wait(func(ctx context.Context) (err error) {
-		list := func(req node.ListRequest) (node.Page, error) {
+		listFrom := func(source node.PageSource, req node.ListRequest) (node.Page, error) {
 			req.Bytes = listingPageBytes
-			return cluster.List(ctx, req)
+			return source(ctx, req)
 		}
-		listAtomically := func(build node.PageBuilder, req node.ListRequest) (node.Page, error) {
-			req.Bytes = listingPageBytes
-			return cluster.Atomic(build)(ctx, req)
-		}
+		list := func(req node.ListRequest) (node.Page, error) { return listFrom(cluster.List, req) }
 		reserve := func(bytes int) error {
 			size = listingBytes + len(s.Pattern) + bytes
 			return tx.Use(work.Listings, all.bytes+size)
 		}
 		pager := keyscan.Pager{List: list, Ring: cluster.Ring, Bookmarks: h.engine.cluster.Bookmarks}
-		lister := Lister{Pager: pager, ListAtomically: listAtomically, Previous: &all.scanned, Reserve: reserve}
+		lister := Lister{Pager: pager, Atomic: cluster.Atomic, ListFrom: listFrom, MayTear: true, Previous: &all.scanned, Reserve: reserve}
 		l.keys, l.span, err = lister.Read(ctx, s)
 		slices.SortFunc(l.keys, bytes.Compare)
 		return err
@@ -147,7 +143,7 @@ func (h *host) read(s Selection) ([][]byte, keyscan.Cursor, error) {
 	if err != nil {
 		return nil, keyscan.Cursor{}, err
 	}
-	if !h.hasFlushed(s.DB, s.Scope) { // Otherwise the flush has shown all of it.
+	if !h.hasFlushed(s.DB, s.Scope) { // Otherwise the commit validates all of it.
 		h.show(l)
 	}
 	wrong := h.differences(l, 0, true)

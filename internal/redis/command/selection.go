@@ -22,8 +22,8 @@ import (
 const (
 	minScanKeys, maxScanKeys = 32, keyscan.MaxCount // a page costs the same for fewer
 
-	// searchPatience is how long KEYS searches for the keys of its first page. It leaves time to repeat that.
-	searchPatience = 2 * time.Second
+	// maxKeysTime limits KEYS, and with it the snapshot that executors keep for a node that has failed meanwhile.
+	maxKeysTime = 10 * time.Minute
 
 	// MaxRecount is the size up to which DBSIZE lists a database whose replicas disagree.
 	MaxRecount = 10_000
@@ -82,8 +82,11 @@ func (s *Selection) matches(key []byte, contentType string) bool {
 // Lister reads selections.
 type Lister struct {
 	keyscan.Pager
-	// ListAtomically is List for the page that a builder makes; see [node.Node.Atomic].
-	ListAtomically func(node.PageBuilder, node.ListRequest) (node.Page, error)
+	// Atomic is [node.Node.Atomic], and ListFrom is List with another source than the node.
+	Atomic   func(node.PageBuilder) node.PageSource
+	ListFrom func(node.PageSource, node.ListRequest) (node.Page, error)
+	// MayTear lets KEYS go on without its snapshot, instead of failing, if transactions create or delete too many keys meanwhile.
+	MayTear bool
 	// Previous holds the end of the client's last page of SCAN. Read updates it.
 	Previous *keyscan.Place
 	// Reserve is called after each page with the memory of the keys so far, and of their reply.
@@ -95,7 +98,7 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 	found := selectedKeys{selection: &s}
 	prefix := glob.Prefix([]byte(s.Pattern))
 	if s.Count == 0 {
-		err := l.readAll(node.ListRequest{DB: int(s.DB), Prefix: prefix, Limit: maxScanKeys}, &found)
+		err := l.readAll(ctx, node.ListRequest{DB: int(s.DB), Prefix: prefix, Limit: maxScanKeys, AllNames: true}, &found)
 		return found.keys, keyscan.Span{}, err
 	}
 	page, err := l.Pager.Read(ctx, keyscan.Request{
@@ -109,42 +112,38 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 	return found.keys, page.Span, l.Reserve(found.bytes)
 }
 
-// readAll makes a result atomic only if it is one page, because several pages are no snapshot anyway.
-func (l Lister) readAll(req node.ListRequest, found *selectedKeys) error {
-	req.AtomicOnlyIfComplete = true
-	page, err := l.ListAtomically(found.selection.buildPage, req)
-	for err == nil {
-		found.add(page.Entries)
-		if err := l.Reserve(found.bytes); err != nil || page.Complete {
-			return err
-		}
-		req.Cursor = page.Cursor
-		page, err = l.List(req)
+// errTooBusy is not TRYAGAIN, because clients would repeat a long listing that is likely to fail again.
+const errTooBusy = resp.Error("ERR transactions created or deleted too many keys while KEYS ran; use SCAN, which needs no snapshot")
+
+// readAll lists all pages in one snapshot.
+func (l Lister) readAll(ctx context.Context, req node.ListRequest, found *selectedKeys) error {
+	ctx, cancel := context.WithTimeout(ctx, maxKeysTime)
+	defer cancel()
+	last, err := l.Atomic(func(_ context.Context, req node.ListRequest, source node.PageSource) (node.Page, error) {
+		*found = selectedKeys{selection: found.selection}
+		return l.readPages(req, found, func(req node.ListRequest) (node.Page, error) { return l.ListFrom(source, req) })
+	})(ctx, req)
+	if err != nil || last.Complete {
+		return err
 	}
+	if !l.MayTear {
+		return errTooBusy
+	}
+	req.Cursor = last.Cursor
+	_, err = l.readPages(req, found, l.List)
 	return err
 }
 
-// buildPage is a [node.PageBuilder] that lists until the selected keys fill a page, for up to searchPatience.
-func (s *Selection) buildPage(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {
-	began := time.Now()
-	var selected []node.Listed
-	size := 0
+// readPages adds the keys of a listing, until that is complete or its snapshot ends. It returns the last page.
+func (l Lister) readPages(req node.ListRequest, found *selectedKeys, list func(node.ListRequest) (node.Page, error)) (node.Page, error) {
 	for {
-		page, err := list(ctx, req)
+		page, err := list(req)
 		if err != nil {
 			return node.Page{}, err
 		}
-		for _, e := range page.Entries {
-			if s.matches(e.Key, e.ContentType) {
-				e.Key = bytes.Clone(e.Key) // Otherwise it could keep a replica's whole reply in memory.
-				selected = append(selected, e)
-				size += len(e.Key)
-			}
-		}
-		isFull := len(selected) >= req.Limit || size >= req.Bytes
-		if page.Complete || page.Truncated || isFull || time.Since(began) > searchPatience {
-			page.Entries = selected
-			return page, nil
+		found.add(page.Entries)
+		if err := l.Reserve(found.bytes); err != nil || page.Complete || page.Truncated {
+			return page, err
 		}
 		req.Cursor = page.Cursor
 	}

@@ -1,15 +1,11 @@
 package records
 
 import (
-	"cmp"
-	"encoding/base64"
 	"strconv"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -17,7 +13,7 @@ import (
 // Append appends an entry as a line of NDJSON: a client.Record, from which an import makes the same entry.
 func Append(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
 	dst = append(dst, '{')
-	dst = appendMember(dst, "key", e.Key)
+	dst = entryjson.AppendMember(dst, "key", e.Key)
 	if e.DB != 0 {
 		dst = strconv.AppendInt(append(dst, `,"db":`...), int64(e.DB), 10)
 	}
@@ -28,7 +24,7 @@ func Append(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	dst = appendExpiry(dst, e.Expires)
+	dst = entryjson.AppendExpiry(dst, e.Expires)
 	if withVersion {
 		dst = append(e.Version.AppendText(append(dst, `,"version":"`...)), '"')
 	}
@@ -49,34 +45,5 @@ func appendValue(dst []byte, e *kv.Entry) ([]byte, error) {
 	if t := collection.TypeOf(e.ContentType); t != collection.String {
 		return jsonvalue.AppendExport(append(dst, `"type":"`+t.String()+`","elements":`...), t, e.Value)
 	}
-	return appendString(dst, e), nil
-}
-
-// appendString appends the value and the content type of an entry that is no collection.
-func appendString(dst []byte, e *kv.Entry) []byte {
-	dst = append(appendMember(dst, "value", e.Value), ',')
-	return appendMember(dst, "content_type", []byte(cmp.Or(e.ContentType, service.BinaryType)))
-}
-
-// appendExpiry appends a comma and the member expires, unless the key never expires.
-func appendExpiry(dst []byte, expires int64) []byte {
-	if expires == 0 {
-		return dst
-	}
-	dst = append(dst, `,"expires":"`...)
-	dst = validate.ExpiryTime(expires).AppendFormat(dst, time.RFC3339Nano)
-	return append(dst, '"')
-}
-
-// appendMember appends b as the JSON field name if it is UTF-8, and otherwise in base64 as name_b64.
-func appendMember(dst []byte, name string, b []byte) []byte {
-	dst = append(dst, '"')
-	dst = append(dst, name...)
-	if jsonvalue.IsText(b) {
-		dst = append(dst, `":`...)
-		return jsonvalue.AppendText(dst, b)
-	}
-	dst = append(dst, `_b64":"`...)
-	dst = base64.StdEncoding.AppendEncode(dst, b)
-	return append(dst, '"')
+	return entryjson.AppendString(dst, e), nil
 }

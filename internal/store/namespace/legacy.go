@@ -60,3 +60,17 @@ func Unclaimed() (free kv.Ranges) {
 	}
 	return append(free, rest)
 }
+
+// StoredRanges returns the stored form of the clients' keys in a range, in the namespaces from first up to, but excluding, end.
+func StoredRanges(first, end ID, keys kv.Range) kv.Ranges {
+	var all kv.Ranges
+	for id := first; id < end; id++ {
+		wanted := kv.Range{Start: id.Key(keys.Start)}
+		if len(keys.End) > 0 {
+			wanted.End = id.Key(keys.End)
+		}
+		all = append(all, id.Ranges().Intersect(wanted)...)
+	}
+	slices.SortFunc(all, func(a, b kv.Range) int { return bytes.Compare(a.Start, b.Start) })
+	return all
+}

@@ -26,6 +26,8 @@ const (
 	// MinGrace is the lowest age at which a tombstone is purged. It exceeds WriteLag, so that the GC
 	// threshold rejects only delayed writes.
 	MinGrace = WriteLag + kv.MaxAhead
+	// TombstoneStay is how long a new tombstone is certain to exist. A slower scan can miss that a key has changed.
+	TombstoneStay = MinGrace - WriteLag
 	// CommitLag is how much older than its commit a version can be, by the clock of a third node. A watch's
 	// cursor trails by that much, and tombstones are kept that long unless a store is nearly full.
 	CommitLag = Timeout + WriteLag + kv.MaxAhead

@@ -20,6 +20,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(transfer)
 	f.Add(` { "else" : [ { "value_b64" : "/w==" , "op" : "put" , "key" : "a\"\\,}" } , {"op":"append","key":"k","value":""} ] } `)
 	f.Add(`{"then":[{"op":"add","key":"k","by":{"a":[1]}}]}`)
+	f.Add(`{"then":[{"op":"delete","prefix":"a/","end_b64":"/w=="},{"op":"list","start":"a","limit":1,"reverse":true}]}`)
 	f.Fuzz(func(t *testing.T, doc string) {
 		doc = strings.ToValidUTF8(doc, "?")
 		r, err := Parse([]byte(doc), testLimits, auth.Cluster)
@@ -36,6 +37,9 @@ func FuzzParse(f *testing.F) {
 				got, raw := decodeStep(d), client.BatchResult{Key: op.Key, KeyB64: op.KeyB64, Value: op.Value, ValueB64: op.ValueB64}
 				if opNames[got.kind] != op.Op || string(got.key) != raw.RawKey() || op.By == nil && string(got.operand) != string(raw.RawValue()) {
 					t.Errorf("parsed %+v, want %+v", got, op)
+				}
+				if s := got.selection; s != nil && (s.limit != op.Limit || s.reverse != op.Reverse || s.values != op.Values) {
+					t.Errorf("parsed %+v, want %+v", s, op)
 				}
 			}
 		}

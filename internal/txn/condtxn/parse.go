@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
@@ -79,7 +78,7 @@ func (p *parser) document() error {
 		seen[section] = true
 		p.request.sections[section] = make(txn.Encoder, 0, min(p.in.Len(), 512))
 		for i := range p.in.Indexes() {
-			if err := p.element(section); err != nil {
+			if err := p.element(section, i); err != nil {
 				return fmt.Errorf("%s[%d]: %w", name, i, err)
 			}
 		}
@@ -90,7 +89,7 @@ func (p *parser) document() error {
 	return nil
 }
 
-func (p *parser) element(section int) error {
+func (p *parser) element(section, index int) error {
 	r := p.request
 	if r.steps++; r.steps > p.limits.Steps {
 		return validate.Errorf(client.ErrTooLarge, "the transaction has more conditions and operations than the limit of %d", p.limits.Steps)
@@ -99,6 +98,12 @@ func (p *parser) element(section int) error {
 	err := p.object(&o)
 	if err != nil {
 		return err
+	}
+	if section != ifSection && o.isOnRange() {
+		return p.rangeOperation(&o, section, index)
+	}
+	if !o.has(keyField) {
+		return errors.New("neither key nor key_b64 is given")
 	}
 	s := step{key: o.values[keyField]}
 	if section == ifSection {
@@ -122,17 +127,23 @@ func (p *parser) element(section int) error {
 	return cmp.Or(p.grant.Check(needs), p.grant.CheckKey(s.key))
 }
 
-// The fields of conditions and operations. The first three also have a _b64 form.
+// The fields of conditions and operations. Those up to endField also have a _b64 form.
 const (
 	keyField = iota
 	valueField
 	notValueField
+	prefixField
+	startField
+	endField
 	opField
 	contentTypeField
 	ttlField
 	etagField
 	notETagField
 	existsField
+	reverseField
+	valuesField
+	limitField
 	byField
 	atLeastField
 	atMostField
@@ -140,19 +151,22 @@ const (
 )
 
 var fieldNames = [fields]string{
-	"key", "value", "not_value", "op", "content_type", "ttl", "etag", "not_etag", "exists", "by", "at_least", "at_most",
+	"key", "value", "not_value", "prefix", "start", "end", "op", "content_type", "ttl", "etag", "not_etag",
+	"exists", "reverse", "values", "limit", "by", "at_least", "at_most",
 }
 
 // fieldSet has a bit for each field.
-type fieldSet uint16
+type fieldSet uint32
 
-func (s fieldSet) first() int { return bits.TrailingZeros16(uint16(s)) }
+func (s fieldSet) first() int { return bits.TrailingZeros32(uint32(s)) }
 
 // object is a condition or an operation as it was written.
 type object struct {
 	values        [fields][]byte
 	given, binary fieldSet
 }
+
+func (o *object) has(field int) bool { return o.given&(1<<field) != 0 }
 
 func (p *parser) object(o *object) (err error) {
 	if !p.in.AtObject() {
@@ -162,7 +176,7 @@ func (p *parser) object(o *object) (err error) {
 		base, binary := bytes.CutSuffix(name, []byte("_b64"))
 		f := slices.Index(fieldNames[:], string(base))
 		switch {
-		case f < 0, binary && f > notValueField:
+		case f < 0, binary && f > endField:
 			return fmt.Errorf("unknown field %.64q", name)
 		case o.given&(1<<f) != 0 && binary != (o.binary&(1<<f) != 0):
 			return fmt.Errorf("%s and %[1]s_b64 are both given", base)
@@ -179,9 +193,6 @@ func (p *parser) object(o *object) (err error) {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if o.given&(1<<keyField) == 0 {
-		return errors.New("neither key nor key_b64 is given")
-	}
 	return nil
 }
 
@@ -197,7 +208,7 @@ func decodeField(f int, value []byte) ([]byte, error) {
 		}
 	case takesString:
 		return nil, errors.New("want a JSON string")
-	case f == existsField:
+	case f <= valuesField:
 		if string(value) != "true" && string(value) != "false" {
 			return nil, errors.New("want true or false")
 		}
@@ -217,7 +228,7 @@ var tests = [fields]kind{
 
 func (o *object) condition(s *step) error {
 	given := o.given &^ (1 << keyField)
-	if bits.OnesCount16(uint16(given)) != 1 || tests[given.first()] == 0 {
+	if bits.OnesCount32(uint32(given)) != 1 || tests[given.first()] == 0 {
 		return errors.New("want a key and exactly one of exists, etag, not_etag, value, not_value, at_least and at_most")
 	}
 	f := given.first()
@@ -240,7 +251,7 @@ func (o *object) condition(s *step) error {
 }
 
 // operations lists the fields that each operation takes besides op and key.
-var operations = [len(opNames)]struct{ operand, optional fieldSet }{
+var operations = [opAppend + 1]struct{ operand, optional fieldSet }{
 	opPut:    {1 << valueField, 1<<ttlField | 1<<contentTypeField},
 	opAdd:    {1 << byField, 1 << ttlField},
 	opAppend: {1 << valueField, 1 << ttlField},
@@ -250,9 +261,9 @@ var operations = [len(opNames)]struct{ operand, optional fieldSet }{
 var textType, binaryType = []byte("text/plain; charset=utf-8"), []byte("application/octet-stream")
 
 func (o *object) operation(s *step) error {
-	i := slices.Index(opNames[:], string(o.values[opField]))
+	i := slices.Index(opNames[:len(operations)], string(o.values[opField]))
 	if i < int(opGet) {
-		return fmt.Errorf("op %.64q: want one of %s", o.values[opField], strings.Join(opNames[opGet:], ", "))
+		return fmt.Errorf("op %.64q: want one of get, put, delete, add, append, list", o.values[opField])
 	}
 	if kind(i) == opGet && o.given&(1<<ttlField) != 0 {
 		return validate.ErrTTLOnRead

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn"
@@ -25,7 +24,9 @@ func Program(tx *txn.Tx, args [][]byte) ([]byte, error) {
 	for _, section := range args[:sections] {
 		d := txn.Decode(section)
 		for d.More() {
-			tx.Prefetch(db.Key(decodeStep(d).key))
+			if s := decodeStep(d); !s.kind.isRange() {
+				tx.Prefetch(db.Key(s.key))
+			}
 		}
 		if d.Err() != nil {
 			return nil, errMalformed
@@ -40,7 +41,9 @@ func Program(tx *txn.Tx, args [][]byte) ([]byte, error) {
 			branch = elseSection
 		}
 	}
-	r := run{tx: tx, db: db, answer: make(txn.Encoder, 0, 128), maxRead: txn.Decode(args[sections]).Int()}
+	options := txn.Decode(args[sections])
+	r := run{tx: tx, db: db, answer: make(txn.Encoder, 0, 128), maxRead: options.Int()}
+	r.namesDeleted = options.More() && options.Bool()
 	r.answer.Bool(branch == thenSection)
 	for i, d := 0, txn.Decode(args[branch]); d.More() && tx.Err() == nil; i++ {
 		op := decodeStep(d)
@@ -63,6 +66,9 @@ func databaseOf(args [][]byte) (namespace.ID, bool) {
 }
 
 func stepError(section, index int, s *step, err error) error {
+	if s.kind.isRange() {
+		return fmt.Errorf("%s[%d]: %w; nothing was changed", sectionNames[section], index, err)
+	}
 	return fmt.Errorf("%s[%d], key %.100q: %w; nothing was changed", sectionNames[section], index, s.key, err)
 }
 
@@ -111,6 +117,7 @@ type run struct {
 	answer        txn.Encoder
 	read, maxRead int
 	appended      int // the sizes of all values that appends have built
+	namesDeleted  bool
 }
 
 func (r *run) perform(s *step) error {
@@ -121,6 +128,10 @@ func (r *run) perform(s *step) error {
 	switch s.kind {
 	case opGet:
 		return r.get(op.Key)
+	case opList:
+		return r.list(s.selection)
+	case opDeleteRange:
+		return r.deleteRange(s.selection)
 	case opPut:
 		op.Verb, op.Value, op.ContentType = kv.Put, s.operand, string(s.contentType)
 	case opDelete:
@@ -150,19 +161,25 @@ func (r *run) get(key []byte) error {
 		if err != nil {
 			return err
 		}
-		found.Version, found.Value = e.Version, value
-		size := len(value)
+		found.Version = e.Version
+		found.Value = value
 		if collection.TypeOf(e.ContentType) != collection.String {
-			found.ContentType, size = e.ContentType, jsonvalue.Expansion*size
+			found.ContentType = e.ContentType
 		}
-		if r.read += size; r.read > r.maxRead {
-			return fmt.Errorf("%w: it reads more than the limit of %d bytes", txn.ErrTooLarge, r.maxRead)
-		}
-		if err := r.tx.Use(work.Reply, len(r.answer)+len(value)); err != nil {
+		if err := r.addToReply(len(value), sizeInReply(&found)); err != nil {
 			return err
 		}
 	}
 	r.answer.Bool(!e.Deleted)
 	r.answer.Entry(&found)
 	return nil
+}
+
+// addToReply accounts for a result that takes size bytes in the answer, and replySize bytes as JSON.
+func (r *run) addToReply(size, replySize int) error {
+	r.read += replySize
+	if r.read > r.maxRead {
+		return fmt.Errorf("%w: it reads more than the limit of %d bytes", txn.ErrTooLarge, r.maxRead)
+	}
+	return r.tx.Use(work.Reply, len(r.answer)+size)
 }

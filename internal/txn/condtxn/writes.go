@@ -1,27 +1,25 @@
 package condtxn
 
-import (
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/kv"
-)
+import "github.com/thunderdb/thunderdb/kv"
 
 // Writes returns the writes of the branch that ran as operations without values, and what each has replaced.
 // Their TTLs count from now, in Unix milliseconds.
-func (a Answer) Writes(now int64) (ops []kv.Op, results []kv.Result) {
-	answer, branch := txn.Decode(a.data), a.request.sections[elseSection]
-	if answer.Bool() {
-		branch = a.request.sections[thenSection]
-	}
-	for steps := txn.Decode(branch); steps.More(); {
-		s, r := decodeStep(steps), kv.Result{}
-		answer.Replaced(&r)
-		answer.Entry()
-		op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: a.request.DB.Key(s.key)}, Change: &kv.Change{Func: opNames[s.kind]}}
-		if s.ttl != 0 {
-			op.Expires = now + s.ttl
+func (a Answer) Writes(now int64) (ops []kv.Op, replaced []kv.Result) {
+	db := a.request.DB
+	_, results, _ := a.results()
+	for r := range results {
+		op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: db.Key(r.key)}, Change: &kv.Change{Func: opNames[r.kind]}}
+		if r.ttl != 0 {
+			op.Expires = now + r.ttl
 		}
-		switch s.kind {
-		case opGet:
+		switch r.kind {
+		case opGet, opList:
+			continue
+		case opDeleteRange:
+			for i := range r.found.keys {
+				ops = append(ops, kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: db.Key(r.found.keys[i].Key)}})
+				replaced = append(replaced, kv.Result{Existed: true})
+			}
 			continue
 		case opPut:
 			op.Verb = kv.Put
@@ -29,7 +27,8 @@ func (a Answer) Writes(now int64) (ops []kv.Op, results []kv.Result) {
 			op.Verb = kv.Delete
 		default:
 		}
-		ops, results = append(ops, op), append(results, r)
+		ops = append(ops, op)
+		replaced = append(replaced, r.replaced)
 	}
-	return ops, results
+	return ops, replaced
 }

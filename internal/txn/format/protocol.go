@@ -57,7 +57,7 @@ const (
 	MultiKeyProgram   = "multikey"
 	SequenceProgram   = "sequence"
 	CountProgram      = "count"
-	ClearProgram      = "clear"
+	FlushProgram      = "flush"
 	SweepProgram      = "sweep"
 	EvictProgram      = "evict"
 	SettleProgram     = "settle"
@@ -70,7 +70,6 @@ const (
 	HandOffProgram    = "hand off"
 	PauseProgram      = "pause"
 	PriorityProgram   = "priority"
-	ClearDBProgram    = "clear databases"
 )
 
 // Nodes rely on each other to use these times and sizes.

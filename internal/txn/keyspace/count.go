@@ -1,3 +1,5 @@
+// Package keyspace makes operations on all keys agree with transactions: it corrects the stores' counts for claims, and
+// pauses the journals other than 0.
 package keyspace
 
 import (

@@ -10,7 +10,7 @@ import (
 
 // DoExclusively is [origin.Client.DoInParts] at journal 0, while the other journals are paused.
 func (j *Journals) DoExclusively(ctx context.Context, req origin.Request) (format.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, format.SnapshotTimeout/2) // It must commit before the pause expires.
+	ctx, cancel := context.WithTimeout(ctx, format.SnapshotTimeout/2) // It ends before the pause expires.
 	defer cancel()
 	paused, err := j.Pause(ctx, false)
 	if err != nil {

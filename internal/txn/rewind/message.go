@@ -41,7 +41,9 @@ type request struct {
 	stamp      uint64
 	span       node.Span
 	withValues bool
-	lifetime   time.Duration
+	// onlyNames leaves out the writes that neither create nor delete a key.
+	onlyNames bool
+	lifetime  time.Duration
 }
 
 // encode returns the whole message to an executor.
@@ -59,6 +61,9 @@ func (r *request) encode(to executor) []byte {
 	e.Int(len(r.span.Ranges))
 	for _, keys := range r.span.Ranges {
 		encodeRange(&e, keys)
+	}
+	if r.onlyNames { // An executor of 0.14.0 ignores this, and saves more keys.
+		e.Bool(true)
 	}
 	return e
 }
@@ -83,6 +88,7 @@ func decodeRequest(body []byte) (request, error) {
 	for range d.Count() {
 		r.span.Ranges = append(r.span.Ranges, decodeRange(d))
 	}
+	r.onlyNames = d.More() && d.Bool()
 	lacksPartitions := len(r.span.Ranges) > 0 && r.span.Partitions <= 0
 	if d.Err() != nil || r.action > forget || lacksPartitions {
 		return request{}, errBadMessage

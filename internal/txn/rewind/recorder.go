@@ -52,8 +52,8 @@ func (r *Recorder) stayAbove(stamp uint64) {
 }
 
 // Save must be called for the keys of a commit before the cache or any client has their new state. stampOf returns the
-// stamp of the transaction that has written a key.
-func (r *Recorder) Save(keys []*cache.Key, stampOf func(*cache.Key) uint64) {
+// stamp of the transaction that has written a key, and millis is the transactions' time.
+func (r *Recorder) Save(keys []*cache.Key, millis int64, stampOf func(*cache.Key) uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -63,7 +63,7 @@ func (r *Recorder) Save(keys []*cache.Key, stampOf func(*cache.Key) uint64) {
 		}
 		r.recent.add(k.Entry.Key, now)
 		for _, s := range r.snapshots {
-			if s.span.Contains(k.Entry.Key) {
+			if s.needs(&k.Entry, k.Next, millis) {
 				s.add(&k.Entry, stampOf(k))
 			}
 		}
@@ -115,7 +115,7 @@ func (r *Recorder) serve(req *request) (a answer, ok bool) {
 	case open, openAndCut:
 		a.stamp = r.stamp()
 		r.stayAbove(a.stamp)
-		s = &savedKeys{span: req.span, withValues: req.withValues, expires: time.Now().Add(req.lifetime)}
+		s = &savedKeys{span: req.span, withValues: req.withValues, onlyNames: req.onlyNames, expires: time.Now().Add(req.lifetime)}
 		r.snapshots[req.snapshot] = s
 		if req.action == openAndCut {
 			s.cutAt(a.stamp)

@@ -53,7 +53,7 @@ func (r testRecorder) ask(req request) answer {
 // commit overwrites a key that has a value.
 func (r testRecorder) commit(key, before string, stamp uint64) {
 	k := &cache.Key{Slot: cache.Slot{Entry: kv.Entry{Key: []byte(key), Value: []byte(before)}, Next: new(kv.Entry)}}
-	r.Save([]*cache.Key{k}, func(*cache.Key) uint64 { return stamp })
+	r.Save([]*cache.Key{k}, 0, func(*cache.Key) uint64 { return stamp })
 }
 
 func (r testRecorder) expectSaved(upTo uint64, want string) {
@@ -148,4 +148,21 @@ func FuzzAnswer(f *testing.F) {
 		}
 		_, _ = decodeAnswer(body) // It must not panic.
 	})
+}
+
+func TestSnapshotOfNamesSavesOnlyTheKeysThatAppearOrVanish(t *testing.T) {
+	t.Parallel()
+	const now = 1000
+	r := newTestRecorder(t)
+	r.ask(request{action: openAndCut, onlyNames: true})
+	for _, write := range []struct{ before, after kv.Entry }{
+		{kv.Entry{Key: []byte("f/changed")}, kv.Entry{}},
+		{kv.Entry{Key: []byte("f/created"), Deleted: true}, kv.Entry{}},
+		{kv.Entry{Key: []byte("f/deleted")}, kv.Entry{Deleted: true}},
+		{kv.Entry{Key: []byte("f/expired"), Expires: now - 1}, kv.Entry{}},
+	} {
+		stamp := r.Stamp()
+		r.Save([]*cache.Key{{Slot: cache.Slot{Entry: write.before, Next: &write.after}}}, now, func(*cache.Key) uint64 { return stamp })
+	}
+	r.expectSaved(math.MaxUint64, "f/created= f/deleted= f/expired=")
 }

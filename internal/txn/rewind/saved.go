@@ -19,9 +19,9 @@ const (
 // savedKeys is an executor's side of one snapshot.
 type savedKeys struct {
 	// span has the keys that are saved before they change.
-	span       node.Span
-	withValues bool
-	expires    time.Time
+	span                  node.Span
+	withValues, onlyNames bool
+	expires               time.Time
 
 	// keys has the states of each key in the order of their commits. Once the cut is known, it has only the first after that.
 	keys  []savedKey
@@ -29,6 +29,15 @@ type savedKeys struct {
 	cut   uint64
 	// isSaved is nil until the cut is known.
 	isSaved map[string]bool
+}
+
+// needs reports whether a write must be undone for the listing. Its entry before may have expired by now.
+func (s *savedKeys) needs(before, after *kv.Entry, now int64) bool {
+	keepsKey := before.Live(now) && !after.Deleted
+	if s.onlyNames && keepsKey {
+		return false
+	}
+	return s.span.Contains(before.Key)
 }
 
 // add saves a key of the span before the transaction with a stamp changes it.

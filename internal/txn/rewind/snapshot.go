@@ -31,10 +31,10 @@ var errNoExecutor = errors.New("the journal has another executor, or none")
 
 // snapshot is the listing node's side of a snapshot. It can be opened again after it was closed.
 type snapshot struct {
-	reader     *Reader
-	lister     node.Lister
-	span       node.Span
-	withValues bool
+	reader                *Reader
+	lister                node.Lister
+	span                  node.Span
+	withValues, onlyNames bool
 
 	id uint64
 	// asked has the executors that may have opened it, and saving those that have saved all keys so far.
@@ -87,7 +87,7 @@ func (s *snapshot) probe(ctx context.Context, executors []executor, since time.T
 func (s *snapshot) open(ctx context.Context, executors []executor) {
 	s.id = rand.Uint64()
 	s.asked = executors
-	req := request{action: open, span: s.span, withValues: s.withValues, lifetime: format.RequestTimeout}
+	req := request{action: open, span: s.span, withValues: s.withValues, onlyNames: s.onlyNames, lifetime: format.RequestTimeout}
 	if deadline, ok := ctx.Deadline(); ok {
 		req.lifetime = max(0, time.Until(deadline))
 	}

@@ -1,10 +1,8 @@
 package listing
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -51,8 +49,8 @@ type ListRequest struct {
 	Order peer.ScanOrder
 	// Position is where a listing peer.ByHash starts if Cursor is empty.
 	Position uint64
-	// AtomicOnlyIfComplete lets node.Node.Atomic return a page as it is if another follows.
-	AtomicOnlyIfComplete bool
+	// AllNames tells node.Node.Atomic that the builder lists any number of pages, and uses only the names of their keys.
+	AllNames bool
 	// Rewind, unless it is nil, is called after each scan, with the span of that. The entries that it returns replace
 	// the scanned ones. The order must not be peer.ByHash.
 	Rewind func(context.Context, Span) Past
@@ -85,6 +83,8 @@ type listing struct {
 	ranges   kv.Ranges // of stored keys
 	raw      bool      // keys are listed as they are stored; see RawKeys
 	activity *activity // may be nil
+	// agreement is nil except in ScanRange.
+	agreement *agreement
 }
 
 // shows reports whether an entry is listed. It turns one that is not live into a tombstone.
@@ -109,16 +109,7 @@ func storedRanges(req *ListRequest, internal bool) (kv.Ranges, error) {
 		first, end, err = namespace.Internal, namespace.Internal+1, nil
 	}
 	keys := kv.PrefixRange(req.Prefix).Intersect(kv.Range{Start: req.Start, End: req.End})
-	var all kv.Ranges
-	for db := first; db < end; db++ {
-		wanted := kv.Range{Start: db.Key(keys.Start)}
-		if len(keys.End) > 0 {
-			wanted.End = db.Key(keys.End)
-		}
-		all = append(all, db.Ranges().Intersect(wanted)...)
-	}
-	slices.SortFunc(all, func(a, b kv.Range) int { return bytes.Compare(a.Start, b.Start) })
-	return all, err
+	return namespace.StoredRanges(first, end, keys), err
 }
 
 // listed converts an entry to its client's view.

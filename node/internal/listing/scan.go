@@ -119,6 +119,10 @@ func (ls *Lister) scanByPlan(ctx context.Context, s *topology.State, l *listing,
 		return scanned{}, err
 	}
 	out, err := got.merge(l)
+	if l.agreement != nil {
+		l.agreement.note(got, out.entries)
+		return out, err
+	}
 	if err == nil {
 		err = ls.verifyListed(ctx, got, l, out.entries)
 	}

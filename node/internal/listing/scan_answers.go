@@ -134,7 +134,8 @@ func (h *scanAnswers) merge(l *listing) (scanned, error) {
 			key := l.Order.Key(e.Key)
 			current := slices.Contains(h.s.Read.Replicas(e.Partition), i) // not left over from a rebalance
 			isInPage := l.ranges.Contains(key) && direction.IsBefore(key, out.bound)
-			if current && isInPage && !flushed.Covers(key, e.Version) {
+			isFlushed := l.agreement == nil && flushed.Covers(key, e.Version) // Only a minority may know of the flush.
+			if current && isInPage && !isFlushed {
 				out.entries = append(out.entries, e)
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -90,9 +89,8 @@ func (ls *Lister) fetchFrom(ctx context.Context, got *scanAnswers, holder int, l
 func (h *scanAnswers) bestHolder(e *peer.ScanEntry) int {
 	best := -1
 	for _, member := range h.s.Read.Replicas(e.Partition) {
-		page := h.pages[member].Entries
-		at, found := sort.Find(len(page), func(at int) int { return placeOf(e).compare(placeOf(&page[at])) })
-		isHolder := found && page[at].Version == e.Version && !page[at].Deleted
+		listed := h.entryOf(member, e)
+		isHolder := listed != nil && listed.Version == e.Version && !listed.Deleted
 		if isHolder && (best < 0 || h.plan.ranks[member] < h.plan.ranks[best]) {
 			best = member
 		}

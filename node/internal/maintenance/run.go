@@ -14,7 +14,7 @@ var (
 	straysTask     = task.Spec{Name: "the check for stray entries", Warning: "cannot look for entries of partitions that have moved; will retry"}
 	promisesTask   = task.Spec{Name: "resolving interrupted writes", Warning: "cannot resolve interrupted conditional writes; will retry"}
 	collectionTask = task.Spec{Name: "tombstone collection", Warning: "tombstone collection failed; will retry"}
-	exportTimeTask = task.Spec{Name: "saving the time of the last export", Warning: "cannot save the time of the last export; will retry"}
+	holdsTask      = task.Spec{Name: "saving the time of the last export or watch", Warning: "cannot save the time of the last export or watch; will retry"}
 	expiryTask     = task.Spec{Name: "removing expired entries", Warning: "cannot remove expired entries; will retry"}
 	hintsFlagTask  = task.Spec{Name: "saving the pending-hints flag", Warning: "cannot save the pending-hints flag"}
 )
@@ -39,10 +39,7 @@ func (m *Maintenance) Run(ctx context.Context) error {
 		start(collectionTask, task.Schedule{Every: policy.StepEvery(), NoBackoff: true}, func(ctx context.Context) error {
 			return policy.Step(ctx, m.Collect)
 		})
-		start(exportTimeTask, task.Schedule{Every: m.measureEvery(), NoBackoff: true}, func(ctx context.Context) error {
-			policy.Measure()
-			return policy.Save(ctx)
-		})
+		running.Go(func() { m.measureAndSaveHolds(ctx) })
 	}
 	if expirer, ok := m.Store.(kv.Expirer); ok { // Whether an entry is live does not depend on it.
 		start(expiryTask, task.Schedule{Every: sweepEvery}, func(ctx context.Context) error {
@@ -54,6 +51,21 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	// Until the flag is saved, a crash would lose hints unnoticed.
 	start(hintsFlagTask, task.Schedule{Every: saveHintsEvery, NoBackoff: true}, m.saveHints)
 	return m.replayHints(ctx) // See HintStall for its failures.
+}
+
+// measureAndSaveHolds runs until ctx is cancelled. It then saves once more, for an export or a watch that has just begun.
+func (m *Maintenance) measureAndSaveHolds(ctx context.Context) {
+	const lastSaveTimeout = time.Second
+	policy := m.Retention
+	task.New(ctx, m.Logger, holdsTask).Run(task.Schedule{Every: m.measureEvery(), NoBackoff: true}, func(ctx context.Context) error {
+		policy.Measure()
+		return policy.Save(ctx)
+	})
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)
+	defer cancel()
+	if err := policy.Save(ctx); err != nil {
+		m.Logger.Warn("cannot save the time of the last export or watch, so the next one may have to read all keys", "error", err)
+	}
 }
 
 // measureEvery returns how often the space of tombstones is measured.

@@ -23,6 +23,8 @@ type Durations struct {
 	Normal time.Duration
 	// Max is the grace period during the hold of an export or a load.
 	Max time.Duration
+	// Watch is the grace period during the hold of a watch, and how long that lasts after the watch was last open.
+	Watch time.Duration
 	// RestoreHold is how long after its last record a restore counts as running.
 	RestoreHold time.Duration
 }
@@ -35,6 +37,7 @@ func Defaults() Durations {
 		ExportMargin: 20 * time.Second,
 		Normal:       30 * time.Second,
 		Max:          MaxGrace,
+		Watch:        time.Hour + 2*watchPrecision, // The rest allows for a restart, and for the age of a cursor.
 		RestoreHold:  30 * time.Second,
 	}
 }

@@ -28,6 +28,11 @@ func TestHeldFrom(t *testing.T) {
 		"a threshold at the export's margin": {cluster: State{Export: ago(minute), Threshold: ago(minute + Defaults().ExportMargin)}, want: ago(maxGrace)},
 		"a threshold within that margin":     {cluster: State{Export: ago(minute), Threshold: ago(minute+Defaults().ExportMargin) + 1}, want: now},
 
+		"a watch an hour ago":        {cluster: State{Watch: ago(time.Hour + watchPrecision)}, want: ago(Defaults().Watch)},
+		"an older watch":             {cluster: State{Watch: ago(Defaults().Watch)}, want: now},
+		"a watch and an export":      {cluster: State{Watch: now, Export: ago(minute)}, want: ago(maxGrace)},
+		"a threshold past the watch": {cluster: State{Watch: ago(minute), Threshold: ago(minute)}, want: now},
+
 		"a load":                    {loading: ago(minute), want: ago(maxGrace)},
 		"a threshold past the load": {loading: ago(minute), cluster: State{Threshold: ago(minute) + 1}, want: now},
 
@@ -40,6 +45,8 @@ func TestHeldFrom(t *testing.T) {
 		n := newNode(t)
 		n.loading = test.loading
 		n.holds.restore.Store(test.restore)
+		n.holds.export.note(test.cluster.Export, now)
+		n.holds.watch.note(test.cluster.Watch, now)
 		n.mergeExtensions(test.cluster.Extensions)
 		if got := n.heldFrom(test.cluster); got != test.want {
 			t.Errorf("%s: got %d, want %d", name, got, test.want)
@@ -47,13 +54,14 @@ func TestHeldFrom(t *testing.T) {
 	}
 }
 
-func TestHoldsOfExportsSurviveARestartAfterAFailedSave(t *testing.T) {
+func TestHoldsSurviveARestartAfterAFailedSave(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		hold func(*testNode)
 		want int64
 	}{
 		"an export":     {func(n *testNode) { n.HoldForExport(t.Context()) }, ago(maxGrace)},
+		"a watch":       {func(n *testNode) { n.HoldForWatch() }, ago(Defaults().Watch)},
 		"a long export": {func(n *testNode) { n.ExtendForExport(t.Context(), ago(3*time.Hour)) }, ago(3*time.Hour + maxGrace/16)},
 	} {
 		n := newNode(t)

@@ -32,8 +32,12 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 			cutoff:  time.Minute + Defaults().Normal, partial: time.Minute + outageGrace,
 		},
 		"another member knows of an export": {
-			prepare: func(_, other *testNode) { other.noteExport(now) },
+			prepare: func(_, other *testNode) { other.holds.export.note(now, now) },
 			cutoff:  maxGrace, partial: outageGrace,
+		},
+		"another member has a watch": {
+			prepare: func(_, other *testNode) { other.HoldForWatch() },
+			cutoff:  Defaults().Watch, partial: outageGrace,
 		},
 		"another member has a pin": {
 			prepare: func(_, other *testNode) { other.holds.addPin(ago(time.Minute), 1) },
@@ -41,7 +45,7 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 		},
 		"another member is short of space during an export": {
 			prepare: func(own, other *testNode) {
-				own.noteExport(now)
+				own.holds.export.note(now, now)
 				other.pressure.own.Store(int64(skew.MinGrace))
 				own.hear(other.state())
 			},

@@ -1,4 +1,4 @@
-package records
+package entryjson_test
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -20,7 +21,7 @@ func TestListedKeyIsEncodedAsKeyInfo(t *testing.T) {
 	} {
 		e := node.Listed{Entry: entry, Size: 7}
 		want, err := json.Marshal(service.KeyInfo(&e))
-		if got := AppendListed(nil, &e, false); err != nil || string(got) != string(want) {
+		if got := entryjson.AppendListed(nil, &e.Entry, e.Size, false); err != nil || string(got) != string(want) {
 			t.Errorf("got %s, want %s, %v", got, want, err)
 		}
 	}
@@ -32,6 +33,6 @@ func BenchmarkAppendListed(b *testing.B) {
 	var out []byte
 	b.ReportAllocs()
 	for b.Loop() {
-		out = AppendListed(out[:0], &e, true)
+		out = entryjson.AppendListed(out[:0], &e.Entry, len(value), true)
 	}
 }
