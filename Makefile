@@ -124,7 +124,7 @@ BENCH_FLAGS_latency = $(if $(BENCH_DOCS),,$(BENCH_FLAGS_trial))
 BENCH_FLAGS_volume = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_growth = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_burst = --repeat
-BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions ycsb
+BENCH_WITH_ETCD = burst cold etcd latency listing ranges roundtrips transactions ycsb
 # These only print their results. The others write them into the manual, unless ARGS is set.
 BENCH_PRINTED = cache follow multikey release slownode trial upkeep
 BENCH_DOCS = $(if $(ARGS)$(filter $(BENCH_PRINTED),$(NAME)),,--docs ../docs)

@@ -50,6 +50,7 @@ func main() {
 		"multikey":     multikeyCommand,
 		"mux":          peersCommand((*peers).besideMux, 5),
 		"queue":        queueCommand,
+		"ranges":       peersCommand((*peers).ranges, 3),
 		"redis":        peersCommand((*peers).besideRedis, 3),
 		"release":      releaseCommand,
 		"requests":     peersCommand((*peers).requests, 3),

@@ -29,7 +29,7 @@ func describeRange(r *client.BatchResult) string {
 	var parts []string
 	for _, k := range r.Keys {
 		part := k.RawKey()
-		if value := string(k.RawValue()) + string(k.Elements); value != "" {
+		if value := string(k.RawValue()); value != "" {
 			part += "=" + value
 		}
 		parts = append(parts, part)

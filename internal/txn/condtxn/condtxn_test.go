@@ -2,6 +2,7 @@ package condtxn
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -102,5 +103,15 @@ func BenchmarkParse(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestRangesOfATransactionAreLimited(t *testing.T) {
+	t.Parallel()
+	for ranges, want := range map[int]error{maxRanges: nil, maxRanges + 1: client.ErrTooLarge} {
+		doc := `{"then":[` + strings.Repeat(`{"op":"list"},`, ranges) + `{"op":"get","key":"k"}]}`
+		if _, err := Parse([]byte(doc), Limits{Key: 1, Steps: 2 * maxRanges}, auth.Cluster); !errors.Is(err, want) {
+			t.Errorf("%d ranges: got %v, want %v", ranges, err, want)
+		}
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -25,6 +27,9 @@ func (p *parser) rangeOperation(o *object, section, index int) error {
 		return err
 	}
 	r := p.request
+	if len(r.Ranges) == maxRanges {
+		return validate.Errorf(client.ErrTooLarge, "the transaction has more operations on ranges than the limit of %d", maxRanges)
+	}
 	r.Ranges = append(r.Ranges, Range{
 		Prefix: o.values[prefixField], Start: o.values[startField], End: o.values[endField],
 		Deletes: s.kind == opDeleteRange, section: section, index: index,

@@ -18,6 +18,8 @@ const (
 	// MaxRangeKeys is how many keys an operation may select. maxRangeBytes limits their values, which the executor reads.
 	MaxRangeKeys  = 10_000
 	maxRangeBytes = 32 << 20
+	// maxRanges limits the operations on ranges in one transaction, each of which takes its own scans.
+	maxRanges = 1000
 )
 
 // Range describes an operation on a range, with its bounds as the client has given them.

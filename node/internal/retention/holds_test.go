@@ -30,7 +30,7 @@ func TestHeldFrom(t *testing.T) {
 
 		"a watch an hour ago":        {cluster: State{Watch: ago(time.Hour + watchPrecision)}, want: ago(Defaults().Watch)},
 		"an older watch":             {cluster: State{Watch: ago(Defaults().Watch)}, want: now},
-		"a watch and an export":      {cluster: State{Watch: now, Export: ago(minute)}, want: ago(maxGrace)},
+		"a watch and an export":      {cluster: State{Watch: now, Export: ago(minute)}, want: ago(max(maxGrace, Defaults().Watch))},
 		"a threshold past the watch": {cluster: State{Watch: ago(minute), Threshold: ago(minute)}, want: now},
 
 		"a load":                    {loading: ago(minute), want: ago(maxGrace)},
