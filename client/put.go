@@ -30,8 +30,8 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 	return res, nil
 }
 
-// Renew makes key expire after ttl from now, and keeps its value and content type. The key gets a new ETag. It
-// returns [ErrNotFound] if the key is missing or has expired, and otherwise the errors of [Client.Put].
+// Renew makes key expire after ttl from now, and keeps its value and content type. The key gets a new ETag. It ignores
+// the option [TTL]. It returns [ErrNotFound] if the key is missing, and otherwise the errors of [Client.Put].
 func (c *Client) Renew(ctx context.Context, key string, ttl time.Duration, opts ...Option) (*PutResult, error) {
 	r := keyRequest(http.MethodPatch, key, append(slices.Clip(opts), TTL(ttl)))
 	r.write = true

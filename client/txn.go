@@ -107,8 +107,8 @@ func TxnAppend(key string, data []byte) TxnOp {
 // TxnDeleteRange returns the operation that removes the keys of a range. Its result has their Count. The range must not
 // be the zero KeyRange, or be in Reverse. An empty field sets no limit, so check bounds that come from input.
 //
-// A transaction fails with [ErrTooLarge] if a range has over 10,000 keys, and with [ErrConflict] if other clients keep
-// adding keys to it.
+// A transaction fails with [ErrTooLarge] if a range has over 10,000 keys or 32 MiB of values, and with [ErrConflict] if
+// other clients keep adding keys to it.
 func TxnDeleteRange(r KeyRange) TxnOp { return rangeOp("delete", r) }
 
 // TxnList returns the operation that lists the first limit keys of a range in order, or all if limit is 0. Its result has

@@ -54,7 +54,8 @@ type WatchOptions struct {
 	// NoValues omits values and elements.
 	NoValues bool
 	// SkipScan starts without scanning the prefix for TTLs. Keys that were last written before the
-	// watch may then expire without an event.
+	// watch may then expire without an event. Without Initial or Cursor, the watch can then resume for
+	// about a minute instead of an hour.
 	SkipScan bool
 }
 

@@ -22,6 +22,7 @@ import (
 //
 // Otherwise it runs again (background_retry.go). If it has only read a few keys, it gets them all from one batch. If
 // not, it locks them all (background_locked.go, locks.go), for at most about twice as long as it has just run.
+// A run with a range also locks that, for its whole next attempt (range_lock.go).
 
 const (
 	// ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.

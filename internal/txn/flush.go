@@ -3,12 +3,17 @@ package txn
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
+
+// flushPatience is how long a flush waits for an executor.
+const flushPatience = 2 * time.Second
 
 // These limits keep the transaction of a flush short, because it reads and claims every key.
 const (
@@ -35,11 +40,22 @@ func (l *Layer) Flush(ctx context.Context, db int) (ok bool, err error) {
 	if end == first+1 {
 		req.Group = GroupOf(first, nil)
 	}
+	if !l.answersSoon(ctx, req.Group) { // A transaction that times out would have an unknown outcome.
+		return false, nil
+	}
 	_, err = l.Do(ctx, req)
 	if errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrNotSent) {
 		return false, err
 	}
 	return err == nil, nil
+}
+
+// answersSoon reports whether a group's executor answers an empty request within flushPatience.
+func (l *Layer) answersSoon(ctx context.Context, g Group) bool {
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(flushPatience))
+	defer cancel()
+	_, err := l.client.For(g).Do(ctx, Sequence("", nil))
+	return err == nil
 }
 
 // runFlush is format.FlushProgram. Its argument has two bytes: the first database, and the one after the last.

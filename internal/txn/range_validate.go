@@ -17,7 +17,8 @@ import (
 //  1. The second scan finds no entry for it, or the same tombstone as the first.
 //  2. No flush, and no purge of a new tombstone, can have removed its entry meanwhile.
 //
-// A used key that exists must also be one of the first scan's candidates, because a run may have used it only afterward.
+// A used key that existed before the attempt must also be one of the first scan's candidates, because a run may have
+// used it only afterward.
 
 // scansAtOnce limits the concurrent scans of a batch or a background run.
 const scansAtOnce = 8

@@ -152,7 +152,8 @@ func Kept[T any](tx *Tx) (*T, error) {
 	return g.task.Kept.(*T), nil
 }
 
-// UsedKeys returns how many keys a background run has read or written, also before a Reset.
+// UsedKeys returns how many keys the run has read or written, also before a Reset. In a batch, they include the keys of
+// the other runs of its attempt.
 func (tx *Tx) UsedKeys() int { return len(tx.w.keys) }
 
 // UsedKey returns one of them, in the order of their first use, with the entry that the run found and

@@ -95,6 +95,9 @@ func drawPlan(seed uint64) searchPlan {
 	if p.runs(walksWorkload) { // Only then do the members hold different partitions.
 		p.nodes = max(p.nodes, p.options.Replicas+1+dice.IntN(3))
 	}
+	if p.runs("watch") && p.options.Grace == 0 { // The stores would otherwise become empty only after the hold's hour.
+		p.options.Grace = 10 * time.Second
+	}
 	p.drawFaults(dice)
 	if !p.storesMayWait() {
 		p.options.nonBlocking = dice.IntN(4) > 0

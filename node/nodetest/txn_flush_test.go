@@ -208,3 +208,14 @@ func (c *txnCluster) flushBesideWriter(inMulti bool) {
 		c.t.Errorf("EXEC has answered %s", reply)
 	}
 }
+
+func TestFlushDoesNotWaitForAStalledExecutor(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		executor, others := c.bystanders()
+		c.accept(others[0], "SET", "k", "v")
+		c.stallExecutor(executor, 2*c.opts.Timeout)
+		c.expect("OK", others[0], "FLUSHDB")
+		c.expect("0", others[1], "EXISTS", "k")
+	})
+}

@@ -237,3 +237,26 @@ func TestKeysShowsOneNameOfARenamedKeyOnManyPages(t *testing.T) {
 		}
 	})
 }
+
+func TestKeysFailsOnlyOutsideATransactionIfManyKeysAppear(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", slowLinks, func(t *testing.T, c *txnCluster) {
+		long := strings.Repeat("k", 1000)
+		c.fillTree(10_500, noOptions)
+		c.accept("n1", "MSET", "tree/a", "v", "tree/b", "v")
+		c.Network().Transit("n2", "n1", Transit{Delay: 300 * time.Millisecond})
+		c.Network().Transit("n2", "n3", Transit{Delay: 300 * time.Millisecond})
+		stop := c.keepWriting(100*time.Millisecond, func(n int) {
+			command := []string{"MSET"}
+			for i := range 150 {
+				command = append(command, fmt.Sprint("tree/", long, n, "/", i), "v")
+			}
+			c.accept("n1", command...)
+		})
+		defer stop()
+		if reply := c.do("n2", "KEYS", "tree/*"); !strings.HasPrefix(reply, "-ERR") || !strings.Contains(reply, "SCAN") {
+			t.Errorf("KEYS has answered %.100s, want an error that names SCAN", reply)
+		}
+		c.accept("n1", "EVAL", "return #redis.call('KEYS', 'tree/*')", "0")
+	})
+}

@@ -34,6 +34,11 @@ func TestDocumentedTransfer(t *testing.T) {
 	startRecipeNode(t).followRecipe(t, recipeSteps(t, recipeSection(t, "http.md", "Transactions"), 2)...)
 }
 
+func TestDocumentedReplacementOfATree(t *testing.T) {
+	t.Parallel()
+	startRecipeNode(t).followRecipe(t, recipeSteps(t, recipeSection(t, "http.md", "Replace a tree"), 2)...)
+}
+
 func TestDocumentedIdempotentWriteAppliesOnce(t *testing.T) {
 	t.Parallel()
 	steps := recipeSteps(t, recipeSection(t, "http.md", "An idempotent write with an index"), 2)
@@ -49,11 +54,14 @@ func TestDocumentedIdempotentWriteAppliesOnce(t *testing.T) {
 
 func TestDocumentedServiceRegistration(t *testing.T) {
 	t.Parallel()
-	steps := recipeSteps(t, recipeSection(t, "watch.md", "Register services"), 3)
+	steps := recipeSteps(t, recipeSection(t, "watch.md", "Register services"), 4)
 	n := startRecipeNode(t)
 	n.followRecipe(t, steps...)
-	if out := n.runRecipeCommand(t, steps[1].command); !strings.Contains(out, `"keys":[]`) {
+	if out := n.runRecipeCommand(t, steps[2].command); !strings.Contains(out, `"keys":[]`) {
 		t.Errorf("after the instance has stopped, the listing is %q", out)
+	}
+	if out := n.runRecipeCommand(t, strings.Replace(steps[1].command, " -f ", " ", 1)); !strings.Contains(out, `"status":404`) {
+		t.Errorf("a renewal after the instance has stopped returned %q", out)
 	}
 }
 
@@ -66,14 +74,14 @@ func TestDocumentedBatchAndListings(t *testing.T) {
 func TestDocumentedSession(t *testing.T) {
 	t.Parallel()
 	const key = "session/9f2c"
-	steps := recipeSteps(t, read(t, "../../../docs/use/sessions.md"), 6)
+	steps := recipeSteps(t, read(t, "../../../docs/use/sessions.md"), 7)
 	n := startRecipeNode(t)
 	c := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", ReadTimeout: time.Minute})
 	defer c.Close()
 
-	// Creating, reading and saving the session each set its TTL.
-	create, renew, save, swap := steps[0], steps[1], steps[2], steps[3]
-	for _, s := range []step{create, renew, save, swap} {
+	// Creating, renewing, reading and saving the session each set its TTL.
+	save, swap := steps[3], steps[4]
+	for _, s := range steps[:5] {
 		n.followRecipe(t, s)
 		if ttl, err := c.TTL(t.Context(), key).Result(); err != nil || ttl < 20*time.Minute {
 			t.Fatalf("after %s, the TTL is %v (%v)", s.command, ttl, err)
@@ -83,7 +91,7 @@ func TestDocumentedSession(t *testing.T) {
 	if out := n.runRecipeCommand(t, swap.command); !strings.Contains(out, `"succeeded":false`) {
 		t.Errorf("a compare-and-swap of an outdated value returned %q", out)
 	}
-	n.followRecipe(t, steps[4:]...)
+	n.followRecipe(t, steps[5:]...)
 
 	if out := n.runRecipeCommand(t, save.command); !strings.Contains(out, `"status":412`) {
 		t.Errorf("a save after the logout returned %q", out)

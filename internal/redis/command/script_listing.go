@@ -89,7 +89,7 @@ func (h *host) fetch(s Selection) (*listing, error) {
 			return tx.Use(work.Listings, all.bytes+size)
 		}
 		pager := keyscan.Pager{List: list, Ring: cluster.Ring, Bookmarks: h.engine.cluster.Bookmarks}
-		lister := Lister{Pager: pager, Atomic: cluster.Atomic, ListFrom: listFrom, MayTear: true, Previous: &all.scanned, Reserve: reserve}
+		lister := Lister{Pager: pager, Atomic: cluster.Atomic, ListFrom: listFrom, InTransaction: true, Previous: &all.scanned, Reserve: reserve}
 		l.keys, l.span, err = lister.Read(ctx, s)
 		slices.SortFunc(l.keys, bytes.Compare)
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ const (
 
 	// maxKeysTime limits KEYS, and with it the snapshot that executors keep for a node that has failed meanwhile.
 	maxKeysTime = 10 * time.Minute
+	// searchPatience is how long KEYS keeps its snapshot in a transaction. It leaves time to list those keys again.
+	searchPatience = 2 * time.Second
 
 	// MaxRecount is the size up to which DBSIZE lists a database whose replicas disagree.
 	MaxRecount = 10_000
@@ -85,8 +88,8 @@ type Lister struct {
 	// Atomic is [node.Node.Atomic], and ListFrom is List with another source than the node.
 	Atomic   func(node.PageBuilder) node.PageSource
 	ListFrom func(node.PageSource, node.ListRequest) (node.Page, error)
-	// MayTear lets KEYS go on without its snapshot, instead of failing, if transactions create or delete too many keys meanwhile.
-	MayTear bool
+	// InTransaction makes KEYS go on without its snapshot once it is long, so that busy writers cannot make it fail.
+	InTransaction bool
 	// Previous holds the end of the client's last page of SCAN. Read updates it.
 	Previous *keyscan.Place
 	// Reserve is called after each page with the memory of the keys so far, and of their reply.
@@ -115,38 +118,58 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 // errTooBusy is not TRYAGAIN, because clients would repeat a long listing that is likely to fail again.
 const errTooBusy = resp.Error("ERR transactions created or deleted too many keys while KEYS ran; use SCAN, which needs no snapshot")
 
+// errLeavesSnapshot ends a snapshot without its check, which is of no use for the first pages alone.
+var errLeavesSnapshot = errors.New("the listing goes on without a snapshot")
+
 // readAll lists all pages in one snapshot.
 func (l Lister) readAll(ctx context.Context, req node.ListRequest, found *selectedKeys) error {
 	ctx, cancel := context.WithTimeout(ctx, maxKeysTime)
 	defer cancel()
-	last, err := l.Atomic(func(_ context.Context, req node.ListRequest, source node.PageSource) (node.Page, error) {
+	rest := req
+	build := func(_ context.Context, req node.ListRequest, source node.PageSource) (node.Page, error) {
 		*found = selectedKeys{selection: found.selection}
-		return l.readPages(req, found, func(req node.ListRequest) (node.Page, error) { return l.ListFrom(source, req) })
-	})(ctx, req)
-	if err != nil || last.Complete {
+		rest = req
+		return l.readSnapshot(source, &rest, found)
+	}
+	_, err := l.Atomic(build)(ctx, req)
+	if !errors.Is(err, errLeavesSnapshot) {
 		return err
 	}
-	if !l.MayTear {
-		return errTooBusy
+	for {
+		page, err := l.readPage(l.List, &rest, found)
+		if err != nil || page.Complete {
+			return err
+		}
 	}
-	req.Cursor = last.Cursor
-	_, err = l.readPages(req, found, l.List)
-	return err
 }
 
-// readPages adds the keys of a listing, until that is complete or its snapshot ends. It returns the last page.
-func (l Lister) readPages(req node.ListRequest, found *selectedKeys, list func(node.ListRequest) (node.Page, error)) (node.Page, error) {
+// readSnapshot adds the keys that a source lists, and returns its last page.
+func (l Lister) readSnapshot(source node.PageSource, req *node.ListRequest, found *selectedKeys) (node.Page, error) {
+	list := func(req node.ListRequest) (node.Page, error) { return l.ListFrom(source, req) }
+	began := time.Now()
 	for {
-		page, err := list(req)
-		if err != nil {
-			return node.Page{}, err
-		}
-		found.add(page.Entries)
-		if err := l.Reserve(found.bytes); err != nil || page.Complete || page.Truncated {
+		page, err := l.readPage(list, req, found)
+		isLong := len(found.keys) >= maxScanKeys || time.Since(began) > searchPatience
+		switch {
+		case err != nil, page.Complete:
 			return page, err
+		case l.InTransaction && (isLong || page.Truncated):
+			return page, errLeavesSnapshot
+		case page.Truncated:
+			return page, errTooBusy
 		}
-		req.Cursor = page.Cursor
 	}
+}
+
+// readPage adds the keys of one page, and advances the request.
+func (l Lister) readPage(list func(node.ListRequest) (node.Page, error), req *node.ListRequest, found *selectedKeys) (node.Page, error) {
+	page, err := list(*req)
+	if err != nil {
+		return node.Page{}, err
+	}
+	req.Cursor = page.Cursor
+	found.add(page.Entries)
+	return page, l.Reserve(found.bytes)
 }
 
 // selectedKeys collects the keys that match a selection.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
@@ -83,6 +84,8 @@ type knownJournals struct{ atomic.Uint64 }
 // readHeads reads the registry together with the heads of the known journals. That is one round trip unless a journal is
 // new. While the registry is down, any journal may have started.
 func (r *Reader) readHeads(ctx context.Context) (heads, error) {
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(format.RequestTimeout)) // A long listing has a late deadline.
+	defer cancel()
 	for wanted := format.JournalSet(r.known.Load()).With(0); ; {
 		journals := slices.Collect(wanted.All())
 		ops := []kv.Op{storage.GetOp(format.RegistryKey)}
