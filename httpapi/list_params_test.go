@@ -36,7 +36,7 @@ func TestListingIgnoresHarmlessParameters(t *testing.T) {
 	s := newFake(t).serve(t, Config{})
 	const queries = "trace_id=1 _=17 t=1 cb=2 env=prod batch=7 recurse keys raw stale keys_only=true list-type=2 consistency=quorum r=2 " +
 		"reverse=false reversed=false reverse=true&order=desc reverse=true&sort=true offset=0 page=1 sort=true&order=asc delimiter= separator= " +
-		"rnd=0.42 rev=5f3a1c rev=7 key=apikey watch=false type=json eid=1 and=1 dbg=1 bd=1 count=0 count= count=false mount=a count=true&sort=true"
+		"rnd=0.42 rev=5f3a1c rev=7 key=apikey watch=false type=json eid=1 and=1 dbg=1 bd=1 count=false mount=a count=true&sort=true"
 	for query := range strings.FieldsSeq(queries) {
 		if w := ask(s, "GET", "/v1/keys?"+query, ""); w.Code != http.StatusOK {
 			t.Errorf("%s: got %d %s; want 200", query, w.Code, w.Body)

@@ -248,7 +248,7 @@ func TestKeysFailsOnlyOutsideATransactionIfManyKeysAppear(t *testing.T) {
 		c.Network().Transit("n2", "n3", Transit{Delay: 300 * time.Millisecond})
 		stop := c.keepWriting(100*time.Millisecond, func(n int) {
 			command := []string{"MSET"}
-			for i := range 150 {
+			for i := range 400 {
 				command = append(command, fmt.Sprint("tree/", long, n, "/", i), "v")
 			}
 			c.accept("n1", command...)
