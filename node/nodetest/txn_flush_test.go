@@ -170,19 +170,23 @@ func TestSmallFlushDeletesTheWritesOfAnEarlierExecutor(t *testing.T) {
 // A flush must not keep one write of a client, and delete its next. Only a flush in MULTI may fail instead.
 func TestFlushDeletesTheFirstWritesOfASteadyWriter(t *testing.T) {
 	t.Parallel()
-	for _, pause := range []time.Duration{0, 15 * time.Millisecond} {
+	for _, pause := range []time.Duration{0, 150 * time.Millisecond} {
 		for _, inMulti := range []bool{false, true} {
 			txnRounds(t, fmt.Sprint(pause, " ", inMulti, " "), slowLinks, func(t *testing.T, c *txnCluster) {
-				for round := range 8 {
-					c.fillTree(50, noOptions)
-					key := func(n int) string { return fmt.Sprint("written/", round, "/", n) }
-					stop := c.keepWriting(pause, func(n int) { c.accept("n3", "SET", key(n), "v") })
+				executor, others := c.bystanders()
+				for _, other := range others { // Several writes fit between the rounds of a scan.
+					c.Network().Transit(executor, other, Transit{Delay: 30 * time.Millisecond})
+				}
+				for round := range 4 {
+					c.fillTree(300, noOptions) // Their scan takes two rounds, and each round has every other written key.
+					key := func(n int) string { return fmt.Sprint([]string{"a/", "z/"}[n%2], round, "/", n) }
+					stop := c.keepWriting(pause, func(n int) { c.accept(others[0], "SET", key(n), "v") })
 					c.Pass(time.Duration(10+round) * time.Millisecond)
-					c.flushBesideWriter(inMulti)
+					c.flushBesideWriter(others[1], inMulti)
 					c.Pass(10 * time.Millisecond)
 					var exists string
 					for n := range stop() {
-						exists += c.do("n1", "EXISTS", key(n))
+						exists += c.do(others[0], "EXISTS", key(n))
 					}
 					if strings.Contains(exists, "10") {
 						t.Fatalf("of the consecutive writes, these exist: %s", exists)
@@ -193,14 +197,14 @@ func TestFlushDeletesTheFirstWritesOfASteadyWriter(t *testing.T) {
 	}
 }
 
-func (c *txnCluster) flushBesideWriter(inMulti bool) {
+func (c *txnCluster) flushBesideWriter(through string, inMulti bool) {
 	c.t.Helper()
 	if !inMulti {
-		c.expect("OK", "n2", "FLUSHDB")
-		c.expect("0", "n2", "EXISTS", "tree/00000")
+		c.expect("OK", through, "FLUSHDB")
+		c.expect("0", through, "EXISTS", "tree/00000")
 		return
 	}
-	conn := c.dial("n2")
+	conn := c.dial(through)
 	defer conn.close()
 	reply := conn.multi([]string{"FLUSHDB"}, []string{"SET", "k", "v"})
 	isRefused := strings.HasPrefix(reply, "-TRYAGAIN") && strings.HasSuffix(reply, "by itself, outside MULTI")

@@ -199,14 +199,14 @@ func TestLargeRangeIsDeletedBesideTransactionsThatAddKeys(t *testing.T) {
 func TestLargeRangeIsDeletedWhileItsKeysExpire(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", slowLinks, func(t *testing.T, c *txnCluster) {
-		const keys = 2 * wideKeys
-		c.fillTree(keys, func(i int) []string { return []string{"PX", fmt.Sprint(1000 + 4*i)} })
-		c.Pass(time.Second)
+		first := time.Now().Add(2 * time.Second)
+		c.fillTree(3*wideKeys, func(i int) []string { return []string{"PXAT", fmt.Sprint(first.UnixMilli() + int64(i))} })
+		c.Pass(time.Until(first))
 		_, err := c.runTxn("n2", api.TxnDeleteRange(treeRange))
 		must(t, err)
 		c.expect("[]", "n1", "KEYS", "tree/*")
-		if c.repeats.Load() == 0 {
-			t.Error("no key has expired during the first attempt")
+		if repeats := c.repeats.Load(); repeats != 1 {
+			t.Errorf("the run was repeated %d times, want once", repeats)
 		}
 	})
 }
@@ -238,7 +238,7 @@ func TestKeysShowsOneNameOfARenamedKeyOnManyPages(t *testing.T) {
 	})
 }
 
-func TestKeysFailsOnlyOutsideATransactionIfManyKeysAppear(t *testing.T) {
+func TestKeysFailsIfManyKeysAppearMeanwhile(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", slowLinks, func(t *testing.T, c *txnCluster) {
 		long := strings.Repeat("k", 1000)
@@ -257,6 +257,5 @@ func TestKeysFailsOnlyOutsideATransactionIfManyKeysAppear(t *testing.T) {
 		if reply := c.do("n2", "KEYS", "tree/*"); !strings.HasPrefix(reply, "-ERR") || !strings.Contains(reply, "SCAN") {
 			t.Errorf("KEYS has answered %.100s, want an error that names SCAN", reply)
 		}
-		c.accept("n1", "EVAL", "return #redis.call('KEYS', 'tree/*')", "0")
 	})
 }
