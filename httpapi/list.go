@@ -39,7 +39,7 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	session := s.open(w, r, new(room))
 	defer session.Close()
 	if req.counts {
-		return s.countKeys(w, session, &req.keyRange)
+		return s.countKeys(w, r, session, &req.keyRange)
 	}
 	var page service.Level
 	if len(req.separators) > 0 {

@@ -43,9 +43,10 @@ func checkCountParams(query url.Values, req *listing) error {
 }
 
 // countKeys serves GET /v1/keys?count=true, as the dry run of a deletion.
-func (s *Server) countKeys(w http.ResponseWriter, session *service.Session, keys *keyRange) error {
+func (s *Server) countKeys(w http.ResponseWriter, r *http.Request, session *service.Session, keys *keyRange) error {
 	keys.Limit = service.CountedKeys
-	found, err := keys.deletePages(session, true)
+	_, timeout := s.timeLimit(r)
+	found, err := keys.deletePages(session, lastPageStart(timeout), true)
 	if err != nil {
 		return err
 	}

@@ -124,11 +124,12 @@ func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	session := s.open(w, r, new(room))
 	defer session.Close()
 	session.Needs = needs
+	stop := lastPageStart(time.Until(session.Deadline()))
 	var doc client.Deletion
 	if dryRun {
-		doc, err = req.deletePages(session, true)
+		doc, err = req.deletePages(session, stop, true)
 	} else {
-		doc, err = req.deleteAndLog(session)
+		doc, err = req.deleteAndLog(session, stop)
 	}
 	if err != nil {
 		return err
@@ -136,20 +137,22 @@ func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	return s.writeJSON(w, doc)
 }
 
-func (k *keyRange) deleteAndLog(session *service.Session) (client.Deletion, error) {
+// lastPageStart returns when a deletion or a count stops taking further pages, if its request has some time left.
+func lastPageStart(left time.Duration) time.Time { return time.Now().Add(left / 3) }
+
+func (k *keyRange) deleteAndLog(session *service.Session, stop time.Time) (client.Deletion, error) {
 	deletion := service.NewRangeDeletion(session, &k.ListRequest)
 	deletion.Note("match", string(k.pattern))
 	if err := deletion.Begin(); err != nil {
 		return client.Deletion{}, err
 	}
-	doc, err := k.deletePages(session, false)
+	doc, err := k.deletePages(session, stop, false)
 	deletion.End(err, "keys", doc.Count, "complete", doc.Complete)
 	return doc, err
 }
 
-// deletePages deletes or counts keys for a third of the session's time, and advances the cursor.
-func (k *keyRange) deletePages(session *service.Session, dryRun bool) (client.Deletion, error) {
-	stop := time.Now().Add(time.Until(session.Deadline()) / 3)
+// deletePages deletes or counts keys until stop, and advances the cursor.
+func (k *keyRange) deletePages(session *service.Session, stop time.Time, dryRun bool) (client.Deletion, error) {
 	doc := client.Deletion{DryRun: dryRun}
 	for {
 		page, err := session.ListInAnyOrder(k.ListRequest)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -80,5 +81,17 @@ func TestRangeDeletionRefusesABody(t *testing.T) {
 	}
 	if w := chunked(""); !strings.Contains(w.Body.String(), `"count":1`) {
 		t.Errorf("an empty chunked body: got %d %s, want the key deleted only now", w.Code, w.Body)
+	}
+}
+
+func TestCountAddsUpSeveralPagesInOneRequest(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for i := range 1001 { // A page of the fake has 1000 keys.
+		ask(s, "PUT", "/v1/kv/"+strconv.Itoa(i), "v")
+	}
+	const want = `{"count":1001,"cursor":"","complete":true}`
+	if w := ask(s, "GET", "/v1/keys?count=true", ""); strings.TrimSpace(w.Body.String()) != want {
+		t.Errorf("got %d %s, want %s", w.Code, w.Body, want)
 	}
 }

@@ -116,7 +116,7 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 }
 
 // errTooBusy is not TRYAGAIN, because clients would repeat a long listing that is likely to fail again.
-const errTooBusy = resp.Error("ERR transactions created or deleted too many keys while KEYS ran; use SCAN, which needs no snapshot")
+const errTooBusy = resp.Error("ERR too many keys were created or deleted while KEYS ran; use SCAN, which needs no snapshot")
 
 // errLeavesSnapshot ends a snapshot without its check, which is of no use for the first pages alone.
 var errLeavesSnapshot = errors.New("the listing goes on without a snapshot")

@@ -96,7 +96,8 @@ func (r *run) selectKeys(s *selection) ([]*kv.Entry, error) {
 	}
 	entries, err := r.tx.Range(wanted)
 	if errors.Is(err, txn.ErrRangeTooLarge) {
-		return nil, fmt.Errorf("%w: a range can have at most %d keys, with %d MiB of values", txn.ErrTooLarge, MaxRangeKeys, maxRangeBytes>>20)
+		return nil, fmt.Errorf("%w: a range can have at most %d keys, with %d MiB of values; "+
+			"give a list a lower limit, or delete outside a transaction", txn.ErrTooLarge, MaxRangeKeys, maxRangeBytes>>20)
 	}
 	return entries, err
 }

@@ -190,11 +190,14 @@ func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, fr
 	switch c.req.Order {
 	case peer.ByKey, peer.ByKeyDescending:
 		direction := c.req.Order.Direction()
+		oldBound := c.page.Bound
 		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool {
 			isInPage := c.offer(p, e.Key, e, size)
 			return isInPage || direction == derived.Descending // A store scans upward, so the first keys are still to come.
 		})
-		c.req.Ranges = c.req.Ranges.Intersect(direction.Until(c.page.Bound))
+		if !bytes.Equal(c.page.Bound, oldBound) {
+			c.req.Ranges = c.req.Ranges.Intersect(direction.Until(c.page.Bound))
+		}
 		return err
 	case peer.ByHash:
 		c.unsorted = len(c.page.Entries)
