@@ -44,7 +44,7 @@ var foreignListOptions = []foreignOption{
 	{names: "startafter startkey endkey rangeend after before", advice: "select keys with prefix, start or end", neutral: neutralEmpty},
 	{names: "fromkey", advice: "select keys with prefix, start or end", neutral: neutralFalse},
 	{names: "maxkeys maxresults pagesize perpage", advice: "set the size of a page with limit", neutral: neutralZero},
-	{names: "count", advice: "set the size of a page with limit, or count keys with count=true", neutral: neutralZero},
+	{names: "count", advice: "set the size of a page with limit, or count keys with count=true", neutral: []string{"0"}},
 	{names: "countonly", advice: "count keys with count=true", neutral: neutralFalse},
 	{names: "delimiter", advice: "list one level with separator", neutral: neutralEmpty, typos: true},
 	{names: "pattern glob filter", advice: "filter keys with match", neutral: neutralEmpty},

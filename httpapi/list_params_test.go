@@ -18,7 +18,7 @@ func TestListingRefusesParametersThatWouldChangeItsResult(t *testing.T) {
 		"type=HASH": "SCAN with TYPE", "End=a": "end", "sart=a": "start", "revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
 		"separator=" + strings.Join(strings.Split("abcdefghijklmnopq", ""), "&separator="): "the limit is 16",
 
-		"count=1": "count=true", "count=100": "limit", "Count=true": "count=true", "count_only=true": "count=true", "count=true&count=false": "count",
+		"count": "count=true", "count=1": "count=true", "count=100": "limit", "Count=true": "count=true", "count_only=true": "count=true", "count=true&count=false": "count",
 		"count=true&limit=1": "with limit", "count=true&values=true": "with values", "count=true&separator=/": "with separator",
 
 		"separator=/&cursor=~YQ":               "not from a listing with a separator",

@@ -60,8 +60,8 @@ func newRangeScan(keys kv.Ranges, order node.Order) *rangeScan {
 	return &rangeScan{keys: keys, order: order, tombstones: map[uint64]struct{}{}, seed: maphash.MakeSeed()}
 }
 
-// anew returns an empty scan of the same range, whose fingerprints are comparable.
-func (s *rangeScan) anew() *rangeScan {
+// emptyCopy returns an empty scan of the same range, whose fingerprints are comparable.
+func (s *rangeScan) emptyCopy() *rangeScan {
 	next := newRangeScan(s.keys, s.order)
 	next.seed = s.seed
 	return next

@@ -41,7 +41,7 @@ func newRangeChecks(reads []rangeRead, validated []*cache.Key, now int64) (check
 		at := slices.IndexFunc(checks, func(c *rangeCheck) bool { return c.first == read.scan })
 		if at < 0 {
 			at = len(checks)
-			checks = append(checks, &rangeCheck{first: read.scan, second: read.scan.anew(), used: map[string]bool{}})
+			checks = append(checks, &rangeCheck{first: read.scan, second: read.scan.emptyCopy(), used: map[string]bool{}})
 		}
 		checks[at].reads = append(checks[at].reads, read)
 	}

@@ -77,7 +77,8 @@ func (c *txnCluster) fillTree(count int, options func(i int) []string) {
 
 func noOptions(int) []string { return nil }
 
-// keepWriting calls write with rising numbers until stop is called, which returns how many calls there were.
+// keepWriting calls write with rising numbers until stop is called, which returns how many calls there were. The pause
+// sets its rate on the simulated clock.
 func (c *txnCluster) keepWriting(pause time.Duration, write func(n int)) (stop func() int) {
 	var isStopped atomic.Bool
 	var writing sync.WaitGroup
