@@ -59,7 +59,7 @@ test: servers # the quick tests of some packages
 	$(GOTEST) -tags assertions -short -skip '$(DEPLOY_CHECKS)' $(PKG)
 endif
 
-SIM = $(GO) run ./internal/tool/sim
+SIM = $(GO) run ./test/tool/sim
 SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
 sim: # all simulations, 300 seeds of TestSearch and 100 of TestFormationSearch, on a deterministic runtime
 	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
@@ -103,16 +103,16 @@ cross: # the product and its tests compile for macOS and Windows
 PUBLIC = ./backup ./client ./client/lock ./kv ./kv/kvtest ./server
 apidiff: # fails on an unlisted name or incompatible change in the public Go API since the last release; needs the git history
 	.ci/apidiff $(PUBLIC)
-	@$(GO) run ./internal/tool/apilist $(PUBLIC) | diff -u .ci/api.txt - || \
+	@$(GO) run ./test/tool/apilist $(PUBLIC) | diff -u .ci/api.txt - || \
 		{ echo 'the public API has changed: move new names under internal/, or run make api'; exit 1; }
 
 api: # regenerates .ci/api.txt, the list of public names
-	$(GO) run ./internal/tool/apilist $(PUBLIC) >.ci/api.txt
+	$(GO) run ./test/tool/apilist $(PUBLIC) >.ci/api.txt
 
 docs: # regenerates configuration.md and metrics.md in docs/reference from the definitions, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
 	$(GOTEST) ./deploy -run TestMetricsReference -update-reference
-	$(GOTEST) ./internal/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
+	$(GOTEST) ./test/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
 
 chart: # the Helm chart, as helm renders it: a separate module, because of helm's dependencies
 	cd deploy/helm/check && $(GOTEST) -count 1 .

@@ -18,7 +18,7 @@ CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:
 
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
 # The model checks and the tests of the stores' test suite are left to test-full.
-QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|internal/model/.*)$$')
+QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|test/model/.*)$$')
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
 # The tag makes the product check its invariants.
 UNIT_ENV = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions'
@@ -65,11 +65,11 @@ RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
 AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
-RACE_PACKAGES = ./client/... ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
+RACE_PACKAGES = ./client/... ./httpapi ./redisapi ./server ./server/assembly ./membership ./kv/memorykv ./service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. internal/... peer topology)
-RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry pubqueue redis/roster top txn/... watch watch/notify limits/...)
-RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
-RACE_PACKAGES += ./kv/internal/gate
+RACE_PACKAGES += $(addprefix ./service/,redis/discovery redis/fieldexpiry redis/roster top watch watch/notify) ./txn/...
+RACE_PACKAGES += $(addprefix ./internal/,pubqueue limits/... base/ask base/timelimit network/httpconn network/socket network/tlsconn)
+RACE_PACKAGES += ./kv/internal/gate ./test/testkit/simnet
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
@@ -85,12 +85,12 @@ race-build: # compiles the packages for race, and runs no test
 
 # Stores and nodes overlap their work only if they see many CPUs.
 race-cpus: servers # the quick tests of stores, nodes and transactions under the race detector, as on a machine with 16 cores
-	.ci/race-runtime GOMAXPROCS=16 $(RACE) -cpu 16 -p 2 -parallel 4 -short $$($(GO) list ./kv/... ./node/... ./internal/txn/... | grep -vE '/(kvtest|nodetest)$$')
+	.ci/race-runtime GOMAXPROCS=16 $(RACE) -cpu 16 -p 2 -parallel 4 -short $$($(GO) list ./kv/... ./node/... ./txn/... | grep -vE '/(kvtest|nodetest)$$')
 
 cgo: # the code that only a build with cgo has
 	CGO_ENABLED=1 $(GOTEST) ./internal/limits/cmemory
 
-QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/internal/replica ./internal/service ./internal/txn/...
+QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/internal/replica ./service ./txn/...
 race-quick: # the quick tests of replication and transactions under the race detector
 	$(RACE) -short $(QUICK_RACE_PACKAGES)
 
@@ -104,7 +104,7 @@ E2E = ./cmd/thunderdb/e2e
 E2E_FIRST = TestCompose TestOpensAMajorityOfTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
 E2E_FIRST += TestConsole TestSentinelFailover TestClusterClientsSurviveARollingRestart
 E2E_FIRST += TestFirstClusterSurvivesRestarts TestDefaultStore TestDrill
-E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
+E2E_RUN = $(GO) run ./test/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
 # These take much CPU time, and are left to check-all.
 E2E_EXTRA = RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
@@ -185,7 +185,7 @@ soak-replay: # new seeds of all simulations, each run twice
 soak-race: servers # the race detector on the tests and packages that race omits
 	$(RACE) $(SOAK_LIMIT) $(RACE_TESTS)
 	$(RACE) $(SOAK_LIMIT) -run '$(AT_SIZE)' ./redisapi
-	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
+	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/thunderdb|e2e|hangup|loadgen|supervise|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
 
 soak-race-sim: servers # one round of all simulations under the race detector, which takes about 40 minutes
 	NODETEST_ROUNDS=1 $(RACE) $(SOAK_LIMIT) ./node/nodetest
@@ -223,11 +223,11 @@ thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down:
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
 ringmodel: # the full model check of ring changes, promises and damaged replicas: about ten minutes
-	$(GOTEST) -count 1 -tags long -v ./internal/model/ringmodel
+	$(GOTEST) -count 1 -tags long -v ./test/model/ringmodel
 	$(GOTEST) -count 1 -tags long -v -run LargeSearches ./node/internal/replica
 
 txnmodel: # the full model check of transactions, and more traces of real executors
-	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...
+	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./test/model/txnmodel/...
 
 FUZZ_TIME = 30s
 fuzz: # each fuzz target for FUZZ_TIME; it names those that failed at the end

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func TestPutSyncsAFileBeforeRenamingIt(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
+	"github.com/thunderdb/thunderdb/internal/launch"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 // burstRow is one kind of request to one system, with one way of connecting.

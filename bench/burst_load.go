@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 // docs/design/benchmarks.md states these.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 // A generator was not the limit if it stayed within these.

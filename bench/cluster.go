@@ -15,7 +15,7 @@ import (
 	etcdv3 "go.etcd.io/etcd/client/v3"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // cluster is the running processes of a system. Each has its own loopback address.

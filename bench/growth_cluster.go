@@ -8,7 +8,7 @@ import (
 	"time"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // lastRepairMetric changes when a node completes a round of repair.

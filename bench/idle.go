@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // docs/design/scale.md states these.

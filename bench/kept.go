@@ -12,7 +12,7 @@ import (
 	"time"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // kept is a cluster whose directory outlives the run, so that a failure does not cost the load.

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // keyspaceCommand measures how listing, counting, flushing and loading depend on the number of keys.

@@ -11,7 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/spf13/pflag"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 var queueLibraries = []struct {

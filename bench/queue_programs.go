@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 //go:embed queues

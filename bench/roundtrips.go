@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/valyala/fasthttp"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
-	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/internal/launch"
+	"github.com/thunderdb/thunderdb/test/testkit/roundtrips"
 )
 
 // tripLayout is the delays of a cluster, and the rows that are measured on it.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/delayproxy"
+	"github.com/thunderdb/thunderdb/test/testkit/delayproxy"
 )
 
 // peerAddr returns the address at which other nodes reach a node.

@@ -6,7 +6,7 @@ import (
 
 	etcdv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/test/testkit/roundtrips"
 )
 
 // etcdWorkloads returns etcd's closest requests, by the name of ThunderDB's workload. It has no pipelines.

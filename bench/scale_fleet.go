@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // fleet is a cluster in as few processes as the limit of open files allows.

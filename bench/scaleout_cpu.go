@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // newCPUGroup creates a cgroup whose processes may use a fraction of one CPU.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // joinSample compares the progress of a join at one moment.

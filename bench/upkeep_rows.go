@@ -9,7 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 const scannedKeys = 5000

@@ -14,7 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/bench/internal/slowdisk"
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // volumeCluster is a cluster of one build, with a simulated volume for each node.

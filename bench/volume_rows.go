@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 const replacedKeys = 20_000

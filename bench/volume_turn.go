@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/bench/internal/slowdisk"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // volumeTurn is one measurement of one build.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // slowRequest is how long the nodes of a network take for the key "slow".

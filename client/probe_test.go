@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 func TestSilentNodeIsAvoidedUntilItReturns(t *testing.T) {

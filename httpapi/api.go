@@ -3,11 +3,11 @@ package httpapi
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Node is the cluster node that a Server exposes. Its methods must be safe for concurrent use, even before the

@@ -14,10 +14,10 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 	"github.com/thunderdb/thunderdb/internal/base/strictjson"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // batch serves POST /v1/batch. It sends each result as soon as it has it.

@@ -18,11 +18,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
-	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/service/records"
 )
 
 // bulkParams are the query parameters of an import.

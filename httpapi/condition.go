@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Preconditions follow RFC 9110, sections 8.8.3 and 13:

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 func TestParseTags(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timespan"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // open starts a session for a request, and charges its memory to kept. The caller must close the session.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/service/watch"
 )
 
 const eventStreamType = "text/event-stream"

@@ -17,14 +17,14 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/unreadable"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/records"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 const (

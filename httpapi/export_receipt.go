@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
-	"github.com/thunderdb/thunderdb/internal/service/lineage"
+	"github.com/thunderdb/thunderdb/service/lineage"
 )
 
 // serveReceipt handles an export's [backupproto.ReceiptHeader]. A backup uses receipts to prove that the cluster

@@ -4,10 +4,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Response header names are spelled exactly as they are sent. Assign them to the map directly, because

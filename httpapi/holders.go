@@ -3,8 +3,8 @@ package httpapi
 import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/top"
 )
 
 // holders returns the functions that list the clients that hold memory, for /v1/top.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // errSnapshotNotText is the error for a pair that would come back as something else if the snapshot were imported.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 func TestLegacyGetReturnsTheJSONThatWasPut(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // pageMax is the maximum number of keys in a page of GET /v1/keys.

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // keyCount is the response to GET /v1/keys?count=true. Unless it is Complete, the request must be repeated with Cursor.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Buffers whose lifetime depends on the client are charged to Config.Memory, under the rules of package

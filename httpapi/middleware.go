@@ -12,10 +12,10 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
-	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/service/errclass"
 )
 
 // ServeHTTP implements http.Handler. It routes, authorizes and serves a request, and records it in the metrics.

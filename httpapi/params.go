@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // checkParams applies the rules for query parameters that all routes share. params are those that the handler reads.

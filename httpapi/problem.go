@@ -9,13 +9,13 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/profile"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
-	"github.com/thunderdb/thunderdb/internal/errclass"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/errclass"
 )
 
 // urnPrefix, followed by an error code, forms the type of a problem document.

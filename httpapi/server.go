@@ -1,14 +1,13 @@
 // Package httpapi implements ThunderDB's HTTP API. It translates requests into operations on a [Node], and errors
 // into status codes and problem documents.
 //
-// Create a [Server] with [New], and run it with [Server.Serve]. To embed a complete node, use package server
-// instead. To call the API, use package client.
+// It may change in any release. To embed a node, use package server. To call the API, use package client.
 //
 // A failure never looks like a success. If a write's outcome is unknown, the response says so, and an interrupted
-// stream lacks its final line. The rules about keys and values are in package internal/service.
+// stream lacks its final line. The rules about keys and values are in package service.
 //
 // A PUT of a key passes through routes.go (its path and permissions) and key.go, which parses it and calls
-// [service.Session.Do]. The comment of package internal/service has the next steps.
+// [service.Session.Do]. The comment of package service has the next steps.
 package httpapi
 
 import (
@@ -30,8 +29,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/service/lineage"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/lineage"
 )
 
 // Server is an http.Handler that serves the HTTP API. It can be used as soon as it is created, and responds with

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/service/top"
 )
 
 // showTop serves GET /v1/top.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // runTxn serves POST /v1/txn.

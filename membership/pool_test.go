@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,8 +15,8 @@
 //
 // # The path of a PUT
 //
-//  1. Package internal/service calls [Node.Do], or [Node.DoAll] for a batch (route.go). If a transaction is
-//     using the key, package internal/txn performs the write instead.
+//  1. Package service calls [Node.Do], or [Node.DoAll] for a batch (route.go). If a transaction is
+//     using the key, package txn performs the write instead.
 //  2. route.go chooses the coordinator: the key's first replica that is healthy. A replicated write at the
 //     default consistency gets a ticket, by which its outcome can be found out later (ticket.go).
 //  3. If that replica is another node, package peer sends the write to its [Node.Serve] (serve.go).
@@ -34,7 +34,7 @@
 //   - node.go assembles a node, and run.go runs it. Package topology describes how it joins and leaves the
 //     ring, and package maintenance how its replica is repaired.
 //   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the packages that run on
-//     top of a node, such as internal/txn and internal/watch.
+//     top of a node, such as txn and service/watch.
 //   - level.go checks feature levels, and serves the migration of older stores.
 //
 // Other features are in packages under internal, such as listing (exported by keyspace.go), bulk (load.go),

@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestStatusNamesAStoreOnlyOnEvidence(t *testing.T) {

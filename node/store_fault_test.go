@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // stuck is a store that does not say what it holds until it is let go.

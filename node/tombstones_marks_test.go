@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // A mark declares that a key which its replica lacks has no older value. Here three of five replicas have a value that

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // slowListings is a store whose listings take a while once slow is set.

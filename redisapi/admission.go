@@ -6,7 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/overload"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Under overload, the first command on keys of an exchange waits for its turn before it is planned, so that a

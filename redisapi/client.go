@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/roster"
 )
 
 // This file has the CLIENT subcommands that name, configure and list connections.

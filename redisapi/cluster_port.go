@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/redis/roster"
 )
 
-// Each cluster port acts as one server of a Redis Cluster; see internal/redis/discovery/shardmap.go.
+// Each cluster port acts as one server of a Redis Cluster; see service/redis/discovery/shardmap.go.
 
 const (
 	errMapsDiffer = resp.Error("TRYAGAIN the masters do not agree on the hash slots yet")

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 const (

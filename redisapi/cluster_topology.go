@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 // topology is a slot map as CLUSTER SLOTS, SHARDS and NODES describe it.

@@ -13,11 +13,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/top"
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/top"
+	"github.com/thunderdb/thunderdb/service/watch/notify"
 )
 
 // eviction returns maxmemory_policy and evicted_keys.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // connectionCommands neither block nor change keys.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // interruptedNode is a node whose next listing, scan or count is followed by something that another client does.

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -20,6 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // fake is a node that stores its entries in a map. It has every method of Node, and all other test nodes embed it.

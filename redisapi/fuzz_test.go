@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // A command runs on its key's coordinator. Whatever its arguments, it must not panic there or modify the old value,

@@ -2,8 +2,8 @@ package redisapi
 
 import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/top"
 )
 
 // holders tells top which clients hold memory.

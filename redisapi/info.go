@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // This file has TIME, WAIT and INFO, which report on the server rather than on keys.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // This file has COMMAND and the HELP subcommands, whose replies are generated from the command table.

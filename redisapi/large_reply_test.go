@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // dialSmallNode connects to a node that has 3.5 MiB of work memory for one request.

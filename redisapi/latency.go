@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func TestMain(m *testing.M) {

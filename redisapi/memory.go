@@ -2,8 +2,8 @@ package redisapi
 
 import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // A large request is charged to Config.Memory until it is answered (see package clientmem). The connection's

@@ -1,8 +1,8 @@
 package redisapi
 
 import (
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/watch/tracking"
 )
 
 // ownWrites has the latest writes of a NOLOOP connection.

@@ -15,8 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // pipeline sends commands separated by semicolons at once, and returns the first word of each reply.

@@ -5,9 +5,9 @@ import (
 	"cmp"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // Pub/Sub is cluster-wide. The node that receives a PUBLISH forwards the message to the other nodes, and each

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Scripts, transactions and commands of different classes cannot share a batch, so each would wait for the one

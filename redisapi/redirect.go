@@ -5,9 +5,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/roster"
+	"github.com/thunderdb/thunderdb/service/watch/tracking"
 )
 
 // This file has CLIENT TRACKING's REDIRECT, whose target may be connected to any node.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // Clients react to a retryable error by resending the whole pipeline, including the commands that

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/roster"
 )
 
 // localClients is the server as a roster.Local. The client's node has checked the arguments of a query.

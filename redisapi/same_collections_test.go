@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // collectionSyntax has one command per line. <name> is drawn from placeholders, a|b is a choice, and

@@ -12,8 +12,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 // streamSyntax is like collectionSyntax. $KEY is a key, $NEW an ID above most earlier ones, and $OLD

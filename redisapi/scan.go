@@ -3,8 +3,8 @@ package redisapi
 import (
 	"math/rand/v2"
 
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/keyscan"
 )
 
 func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {

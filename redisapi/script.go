@@ -1,7 +1,7 @@
 package redisapi
 
 import (
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // scriptRows returns EVAL, its variants and SCRIPT. A script may need several requests to the node,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // An error after a write reaches the client as UNAVAILABLE, which it does not retry. The first attempt of a

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 // demotionPatience is how long an isolated node waits for the replies to commands in flight.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // This file offers the service the parts of a whole pipeline. The executor may then run many of them in one commit.

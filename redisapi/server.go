@@ -1,18 +1,14 @@
 // Package redisapi serves a node to Redis clients over RESP2 and RESP3.
 //
-// Most programs should use package server, which sets up a complete node. To use this package directly, create
-// a [Server] with [New] and call [Server.Serve]. The node's configuration needs [Functions], and
-// [Server.Deliver] for Pub/Sub.
+// It may change in any release. To embed a node, use package server.
 //
-// # Implementation
-//
-// This package handles connections, pipelines and Pub/Sub. It delegates key operations to internal/service.
+// This package handles connections, pipelines and Pub/Sub. It delegates key operations to package service.
 //
 // A request passes through conn.go (dispatch), pipeline.go and sequence.go (ordering), the connection's
 // service.Session and retry.go (which errors clients may retry). table.go lists the server's own commands.
 //
 // For a SET, package command builds a write, and pipeline.go passes it to [service.Session.Start] together
-// with the operations of adjacent commands. The comment of package internal/service has the next steps.
+// with the operations of adjacent commands. The comment of package service has the next steps.
 package redisapi
 
 import (
@@ -35,13 +31,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/watch/notify"
+	"github.com/thunderdb/thunderdb/service/watch/tracking"
 )
 
 // Node is the part of [node.Node] that a Server uses. [httpapi.Node] documents the guarantees of the methods

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // protocolVersion is the Redis version that the server reports. Clients use it to decide which commands to

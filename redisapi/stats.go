@@ -20,8 +20,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // stats holds the counters that INFO reports. It is safe for concurrent use.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/service/redis/roster"
 )
 
 type kind = roster.Kind

@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // subscriptions is a connection's Pub/Sub state. Most connections never receive a message, so it starts

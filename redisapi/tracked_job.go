@@ -1,9 +1,9 @@
 package redisapi
 
 import (
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/watch/tracking"
 )
 
 // One invalidation can stand for several writes. So NOLOOP suppresses those of a script or MULTI only if its keys still

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // A key must be tracked before it is read. For a script those are the keys that it declares, and its result

@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/watch/tracking"
 )
 
 func TestTrackingOptionsAreThoseOfRedis(t *testing.T) {

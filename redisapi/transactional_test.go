@@ -10,14 +10,14 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // transactional is a fake with a transaction layer.

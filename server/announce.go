@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"github.com/thunderdb/thunderdb/internal/network/localaddr"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 // This file chooses the addresses that a node announces. The host of each listener is the first of:

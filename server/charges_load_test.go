@@ -20,8 +20,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // largeRequest is a request whose arguments, effects or reply are large. Its fields are templates: either

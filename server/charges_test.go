@@ -20,8 +20,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // These tests check that what a large request holds on the heap is charged to request or work memory.

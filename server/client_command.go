@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // Command runs a Redis data command and returns its reply as JSON. See [client.Client.Command].

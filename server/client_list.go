@@ -8,10 +8,10 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
-	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/watch"
 )
 
 // Keys lists the cluster's live keys that begin with prefix. See [client.Client.Keys].

@@ -13,7 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn/condtxn"
+	"github.com/thunderdb/thunderdb/txn/condtxn"
 )
 
 func withValues(op client.TxnOp) client.TxnOp {

@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/service/watch/notify"
 )
 
 // Config configures a node. The zero value is a single node with the memory store, listening on

@@ -36,6 +36,6 @@
 //
 // # Internals
 //
-// This package validates the settings, opens the listeners and the store, and then runs package internal/assembly. That
+// This package validates the settings, opens the listeners and the store, and then runs package server/assembly. That
 // package's comment lists the steps by which a node joins its cluster.
 package server

@@ -17,8 +17,8 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 func mustCommand(t *testing.T, s *Server, args ...string) string {

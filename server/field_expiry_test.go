@@ -11,7 +11,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 // Times in the year 2100, in Unix milliseconds.
@@ -74,7 +73,7 @@ func TestHTTPHidesExpiredFieldsAndTTLs(t *testing.T) {
 	}
 }
 
-func TestFieldTTLsSurviveEveryCopy(t *testing.T) {
+func TestFieldTTLsSurviveExportsAndBackups(t *testing.T) {
 	t.Parallel()
 	source, target := run(t, Config{}), run(t, Config{})
 	from, to := httpClient(t, source.HTTPAddr()), httpClient(t, target.HTTPAddr())
@@ -104,14 +103,6 @@ func TestFieldTTLsSurviveEveryCopy(t *testing.T) {
 			err := from.ExportTo(t.Context(), "", &out)
 			if err == nil {
 				_, err = to.Import(t.Context(), client.NDJSON, &out, func(client.BulkLine) {})
-			}
-			return err
-		},
-		"RDB": func() error {
-			var out bytes.Buffer
-			_, err := migrate.Export(from.Export(t.Context(), ""), &out, func(migrate.Exported) {})
-			if err == nil {
-				_, err = migrate.Import(t.Context(), to, migrate.File(&out, migrate.FileOptions{}), migrate.Observer{Message: func(line string) { t.Error(line) }, Progress: func(migrate.Totals) {}})
 			}
 			return err
 		},

@@ -7,12 +7,12 @@ import (
 	"net/netip"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/server/assembly"
 )
 
 // start holds the settings and shared state from which an instance is created.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/watch"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // registerMetrics adds the metrics of the node and of its process. The HTTP API registers its own.

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/thunderdb/thunderdb/internal/service"
+import "github.com/thunderdb/thunderdb/service"
 
 // overloadMetrics describes the requests that a node could not start at once.
 func overloadMetrics(s *service.Service) *metrics {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 func TestLargeFlushAbortsATransactionUnlessItIsTheOnlyEffect(t *testing.T) {

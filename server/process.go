@@ -4,12 +4,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/redisapi"
+	"github.com/thunderdb/thunderdb/server/assembly"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // This file translates a node's settings into those of package assembly.

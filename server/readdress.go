@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/server/assembly"
 )
 
 // A node announces one name and one address for the life of an instance. This file finds out when

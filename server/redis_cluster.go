@@ -8,7 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 // standbyPortOffset is the default distance of the standby port. Redis Cluster has its bus port there.

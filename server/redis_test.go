@@ -12,8 +12,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // What a Redis client stores others read, and the reverse, and both change the same number.

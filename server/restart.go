@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/server/assembly"
 )
 
 // This file carries out the result of assembly.Decide: it passes the store, the name and the listen addresses from one

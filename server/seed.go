@@ -13,9 +13,9 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/errclass"
 )
 
 // Records is a stream of records with its format.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/service/records"
 )
 
 // seedReader parses a [Seed] for one call of [node.Node.LoadOnce].

@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/service/redis/discovery"
 )
 
 // Sentinel configures how a node answers Redis Sentinel clients. See docs/reference/sentinel.md.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func bothPorts() Listen { return Listen{Redis: "127.0.0.1:0", Sentinel: "127.0.0.1:0"} }

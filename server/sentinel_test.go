@@ -20,7 +20,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 type sentinelNode struct {

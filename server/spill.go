@@ -6,8 +6,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/internal/txn/spill"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
+	"github.com/thunderdb/thunderdb/txn/spill"
 )
 
 // spillDirs returns the directories for the temporary files of exports, in order of preference. That of a disk store

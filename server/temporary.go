@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/server/assembly"
 )
 
 // A node with Store.Shared uses memory if it joins a temporary cluster. Its store would otherwise outlive that cluster,

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // unavailable is the backend of a process that runs no node. Every request fails with err.

@@ -3,8 +3,8 @@ package server
 import (
 	"cmp"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/server/assembly"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 // defaultValue returns the value limit that a node's memory allows, in whole MiB. It is less than half of

@@ -15,7 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func TestDefaultValueLimitFollowsMemoryAndStore(t *testing.T) {

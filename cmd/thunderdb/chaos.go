@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 )
 
 // trial holds the settings of one run of thunderdb chaos.

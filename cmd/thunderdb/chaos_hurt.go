@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // faultKind is a named pair of shell commands that inject and undo a fault. In both, {} stands for the node's

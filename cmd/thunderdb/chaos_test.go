@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 )
 
 // liar is a node that acknowledges all writes, and forgets some.

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/internal/base/process"
-	"github.com/thunderdb/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/migrate"
 )
 
 func newExportCommand() *cobra.Command {

@@ -20,7 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/spelling"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
-	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
+	rediscommand "github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // This file answers command lines that are reasonable guesses, but for which a similar spelling is no help.

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
-	"github.com/thunderdb/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 

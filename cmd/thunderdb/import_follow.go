@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 // lagLogInterval is how often --follow prints a changed status if standard error is not a terminal.

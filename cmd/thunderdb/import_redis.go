@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
-	"github.com/thunderdb/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 

@@ -12,16 +12,15 @@ const module = "github.com/thunderdb/thunderdb/"
 // subfolders, unless they are listed themselves.
 var folders = []string{
 	// programs and their tests
-	"cmd", "deploy", "internal/demo", "internal/tool", "node/nodetest", "internal/testkit", "internal/model",
-	"internal/migrate", "backup",
-	// the way into a node
-	"server", "internal/assembly", "redisapi", "httpapi", "console", "internal/service", "internal/top",
-	// commands and transactions
-	"internal/redis", "internal/errclass", "internal/watch", "internal/txn",
-	// replication and storage
-	"node", "internal/pubqueue", "membership", "ring",
+	"cmd", "deploy", "test/tool", "node/nodetest", "test", "backup",
+	// the path of a request
+	"server", "server/assembly", "redisapi", "httpapi", "console",
+	"service", "service/top", "service/redis", "service/errclass", "service/watch",
+	"txn",
+	"node", "membership", "ring",
 	"kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
-	// shared types and utilities
+	// The client, the store interface and internal share types, and know nothing of a node.
+	"internal/launch", "internal/pubqueue",
 	"client/lock", "internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",
 	"internal/ingest", "internal/limits", "internal/network", "internal/budget", "internal/base",
 }

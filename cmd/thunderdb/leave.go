@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	estimate "github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 

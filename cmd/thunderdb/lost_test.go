@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // redisServer is a redis-server that keeps nothing on disk by itself.

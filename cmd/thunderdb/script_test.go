@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 

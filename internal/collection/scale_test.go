@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 // nth returns distinct elements in the order of sorted types.

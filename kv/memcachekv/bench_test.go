@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // benchRecords is how many records the benchmarks hold, each of a 36-byte key

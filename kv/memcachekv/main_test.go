@@ -16,8 +16,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // shared holds the servers for tests that inject no faults.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func TestTruncateRemovesEntriesButKeepsMetadataAndLaterWrites(t *testing.T) {

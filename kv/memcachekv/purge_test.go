@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func refOf(e kv.Entry) kv.Ref { return kv.Ref{Key: e.Key, Version: e.Version} }

@@ -17,8 +17,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // Two stores get the same calls. Only one lets claims wait, and only that one crashes, fills up and is damaged.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 func TestIndexAgreesWithAScan(t *testing.T) {

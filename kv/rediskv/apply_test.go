@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // at returns the nth version.

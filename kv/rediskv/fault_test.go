@@ -16,8 +16,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // load runs writers that write their own keys as fast as they can while a test injects faults.

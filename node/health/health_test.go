@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/progress"
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 // sightOf returns what s1 sees where members with these storage identities are all well

@@ -10,8 +10,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 func TestClusterServesThroughABurst(t *testing.T) {

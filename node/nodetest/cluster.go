@@ -15,12 +15,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // Options describes a cluster. The zero value of a field means its default.

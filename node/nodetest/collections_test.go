@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	rediscmd "github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
+	rediscmd "github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // runRedis runs a command on one key through a node, and returns its reply on one line.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 // timedWrite is a request that sets KEY to 1, and the start of its successful reply.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 func TestConcurrentRequestsDoNotWaitForEachOthersRoundTrips(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 const zoneRoundTrip = 2 * time.Millisecond

@@ -13,8 +13,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // rounds is how many seeds a test tries.

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 var _ derived.IndexSource = (*store)(nil)

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // isolateFirstNode cuts n1 off until gossip has noticed, and n1 trusts its own copy again.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn/storage"
 )
 
 // A disk store keeps a partition's keys together. So a write of many keys costs no more for each than a smaller one, if

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // This file is the public part of package simnet. Its types are not aliases, so that

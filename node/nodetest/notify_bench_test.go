@@ -11,11 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
+	rediscommand "github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/service/watch/notify"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // idleBus adds a notification layer that nobody uses, unless it is nil.

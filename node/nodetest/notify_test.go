@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/watch/notify"
 )
 
 // eventFeed collects what a subscriber receives.

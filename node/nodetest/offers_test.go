@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/roundtrips"
 )
 
 // A client's node is the key's owner in one of three cases.

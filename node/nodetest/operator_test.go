@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
@@ -21,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/server/assembly"
 )
 
 // operator knows which machines can be started again, and otherwise only what the first two lines

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // outage is a fault during which a majority collects tombstones.

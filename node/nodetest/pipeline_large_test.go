@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // These tests are about pipelines that replace large values.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // runLengths are those of a short run of pipelined commands, and of a long one.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // These tests are about pipelined commands that run in turn, and so can start long after they have arrived.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // These transactions append a word to a key, and publish it. So the key's value has the order of their commits.

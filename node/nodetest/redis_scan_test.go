@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 // prefixCountingStore counts the entries that listings of the prefix k read, which leaves out background work.

@@ -18,12 +18,12 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/go-hclog"
 
-	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/redisapi"
+	"github.com/thunderdb/thunderdb/service"
+	rediscommand "github.com/thunderdb/thunderdb/service/redis/command"
 )
 
 // redisPort serves a node to Redis clients, across restarts.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // The runtime's own goroutines, such as the scavenger, become runnable at moments that no seed decides.

@@ -3,9 +3,9 @@ package nodetest
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // These faults destroy data. Unless the plan exceeds the guarantees, they spare the copies that a partition needs.

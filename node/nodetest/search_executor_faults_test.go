@@ -10,8 +10,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // These faults hit one kind of the executors' operations, as an outage of a few partitions can in a large cluster. In a

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // nemesis injects the faults of a search. They overlap, except that a node suffers one at a time.

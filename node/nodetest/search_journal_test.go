@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
-	"github.com/thunderdb/thunderdb/internal/txn/journal"
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn/format"
+	"github.com/thunderdb/thunderdb/txn/journal"
+	"github.com/thunderdb/thunderdb/txn/storage"
 )
 
 // journalAudit checks that an executor gives up a change that it has logged only after the stores have confirmed it, or have

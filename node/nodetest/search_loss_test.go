@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // A search allows the loss of an acknowledged write only if both of these hold:

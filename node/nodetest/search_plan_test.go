@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // searchPlan is what a run of the search draws from its seed before it starts. Most runs enable only some

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 const quorumAuditPrefix = "quorums/"

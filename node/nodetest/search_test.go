@@ -13,10 +13,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // search is one run of the search.

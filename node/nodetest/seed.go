@@ -3,7 +3,7 @@ package nodetest
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // SeedVariable is the environment variable that replaces the seeds of all tests: a number, or "random".

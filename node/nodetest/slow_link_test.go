@@ -12,9 +12,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // On a slow link, one copy of a large value takes 1.6 s.

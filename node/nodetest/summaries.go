@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 // storeSummaries are like the disk store's. They suffer the faults of their store.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/format"
+	"github.com/thunderdb/thunderdb/txn/storage"
 )
 
 func TestExportWhileStoresRejectWrites(t *testing.T) {

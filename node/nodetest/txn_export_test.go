@@ -12,9 +12,9 @@ import (
 
 	api "github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // heavyValue is so large that exportedKeys of them exceed the memory of a simulated node's snapshots.

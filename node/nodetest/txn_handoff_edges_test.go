@@ -8,8 +8,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // executorsOf starts the executors of journal 0 and of a tag's home. It returns them, and the other nodes.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // brief makes journal 0 give keys back almost at once, so that they keep changing journals.

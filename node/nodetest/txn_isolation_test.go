@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/format"
+	"github.com/thunderdb/thunderdb/txn/storage"
 )
 
 // doDirectly runs an operation on the stores, without involving an executor.

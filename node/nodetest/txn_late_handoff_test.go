@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // A new tree has no stored header, so to another journal it looks like one that has been freed.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // largeTransaction exceeds the base limits, and fits a node with 512 MiB of work memory.

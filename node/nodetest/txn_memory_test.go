@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 const smallPool = 4 << 20

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 func TestPagesShowWholeTransactionsBesideSteadyWriters(t *testing.T) {

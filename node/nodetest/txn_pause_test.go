@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // exportScope describes an export.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/txn/format"
 )
 
 // steadyWriter sends commands through every node without pause, and measures them.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	api "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 var treeRange = api.KeyRange{Prefix: "tree/"}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/test/testkit/roundtrips"
 )
 
 func TestTransactionsTakeFewRoundTrips(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // addJob computes a key, as the scripts of job queues do. It answers with the job's number.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // visibleVersion returns the version that clients would see of a stored entry.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service/watch"
 )
 
 // idleHub adds a watch layer that nobody uses.

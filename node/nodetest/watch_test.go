@@ -13,10 +13,10 @@ import (
 
 	thunder "github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/txn/condtxn"
-	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/service/watch"
+	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/txn/condtxn"
 )
 
 // mirror keeps a copy of the keys under "w/", and moves to the next node when its watch fails.

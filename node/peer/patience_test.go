@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/suspend"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/test/testkit/suspend"
 )
 
 func TestPauseOfTheCallerDoesNotMakeAPeerOverdue(t *testing.T) {

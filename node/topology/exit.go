@@ -16,7 +16,7 @@ import (
 )
 
 // A node whose store does not survive a restart needs the members' vote to exit before it has drained. Package
-// internal/model/exitmodel shows what goes wrong without each of rules 1 to 5, 7 and 8.
+// test/model/exitmodel shows what goes wrong without each of rules 1 to 5, 7 and 8.
 //
 //  1. The node marks itself as exiting before it asks for votes, and a marked node never answers that it will
 //     stay. If two nodes try to exit at once, at least one therefore sees the other's mark. The mark is removed

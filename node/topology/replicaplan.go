@@ -80,7 +80,7 @@ func (r *ReplicaPlan) place(m *ring.Member) int {
 
 // UseSurvivors adjusts the plan for rings that have lost exactly half of the partition's replicas, and reports
 // whether there are any. The write quorum of such a ring becomes all of its surviving replicas. They intersect
-// every majority, so they can rewrite a key's current value (internal/model/ringmodel/survivors.go), but must
+// every majority, so they can rewrite a key's current value (test/model/ringmodel/survivors.go), but must
 // not acknowledge new values. r must have been computed from s.
 func (r *ReplicaPlan) UseSurvivors(s *State) (changed bool) {
 	var survivors quorum.Mask

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestWritesNeedEveryLiveRingAndReadsOnlyTheReadRing(t *testing.T) {

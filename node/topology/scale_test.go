@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 func TestChangesCompleteWhileMembersAreAlwaysDown(t *testing.T) {

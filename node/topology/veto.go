@@ -11,7 +11,7 @@ import (
 // A record can cancel the versions just before it ([ring.Record.Cancels]). Once a node knows the record, those
 // versions are no longer live: it needs no quorum in them, does not synchronize them or wait for their members,
 // and deletes the partitions that only they assign to it. That is safe because no node ever reads from them
-// (internal/model/ringmodel/cancel.go):
+// (test/model/ringmodel/cancel.go):
 //
 //  1. Reads move to a version only after all of its members have synced it.
 //  2. The record's author is a member of all those versions, and has synced none. It saves the record

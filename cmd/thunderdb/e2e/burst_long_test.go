@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
-	"github.com/thunderdb/thunderdb/internal/testkit/burst"
+	"github.com/thunderdb/thunderdb/internal/launch"
+	"github.com/thunderdb/thunderdb/test/testkit/burst"
 )
 
 // The nodes have a tenth of a CPU each, so that the clients can overload them. The machine must be able to give them that.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/delayproxy"
+	"github.com/thunderdb/thunderdb/test/testkit/delayproxy"
 )
 
 // This file has the columns whose nodes are as far apart as zones.

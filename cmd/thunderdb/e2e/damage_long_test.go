@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
 // damageClusters is how many clusters run trials at once. They often wait, but more of them would starve on two CPUs.

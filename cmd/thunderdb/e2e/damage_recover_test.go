@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 )
 
 // onlyCopy is a single disk node, all of whose keys are in tables.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 )
 
 // moment is when a file is damaged.

@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/testkit/delayproxy"
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/delayproxy"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // These tests cause what docs/operate/troubleshoot.md lists under "Requests are slow". Hot and large keys have no metric.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // procedure is a row of the drill.

@@ -16,7 +16,7 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 const followPatience = 5 * time.Minute

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // An application has recovered when it begins a run of steadyJobs jobs without a failure or a pause above steadyPause.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // Whatever clients do, a node stays within the memory of its container, and answers health

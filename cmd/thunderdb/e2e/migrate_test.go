@@ -13,7 +13,7 @@ import (
 
 	redigo "github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // realRedis is a redis-server with a connection.

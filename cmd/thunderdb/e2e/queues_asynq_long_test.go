@@ -16,7 +16,7 @@ import (
 
 	"github.com/hibiken/asynq"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // asynqLibrary is a queueLibrary in the test's process. A task's type is its kind, and its payload is its line in the ledger.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // fencedBlock matches the README's sh blocks, which start nodes, and its console blocks, which use them.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 // This file has the samples of clusters whose three nodes keep their stores on one Redis or Memcached server.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/demo/chaos"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"

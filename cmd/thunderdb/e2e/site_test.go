@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // site is a private network of hosts on one switch. It has no link to the machine that runs the test,

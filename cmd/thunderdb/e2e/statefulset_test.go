@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/launch"
 )
 
 // supervisedPod is a node that is started again whenever it exits, as in a StatefulSet.

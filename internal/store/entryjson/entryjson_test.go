@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/entryjson"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/service"
 )
 
 func TestListedKeyIsEncodedAsKeyInfo(t *testing.T) {

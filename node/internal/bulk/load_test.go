@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 // fakeWriter accepts every write, and logs the values of each key.

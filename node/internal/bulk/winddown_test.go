@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/winddown"
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestLoadThatWindsDownFinishesOnlyItsBatchInFlight(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 )
 
 // The repair of a damaged partition may need a rewrite, while a live ring has no majority without the damaged
-// replicas. So the repairing node invites them to its prepare round. internal/model/ringmodel/repair.go checks the rules:
+// replicas. So the repairing node invites them to its prepare round. test/model/ringmodel/repair.go checks the rules:
 //
 //  1. An invited replica promises, and answers with what it has copied so far (node/internal/replica/damage.go).
 //  2. The round also needs N-W+1 replicas of the ring that is read which were not invited. They have every

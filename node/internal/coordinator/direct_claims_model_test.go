@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/model/search"
+	"github.com/thunderdb/thunderdb/test/model/search"
 )
 
 // This is a model of direct_claims.go and trust.go. It visits all states of one key on three replicas, which hold version 5:

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
+	"github.com/thunderdb/thunderdb/txn/storage"
 )
 
 // watchedStore is a store that may block, as a disk does. It records its writes, and can pause after a read.

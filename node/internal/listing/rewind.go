@@ -13,7 +13,7 @@ import (
 )
 
 // A scan reads each key at another moment, so it can see a part of a transaction. This file has the listing's part in
-// preventing that. Package internal/txn/rewind has the rest.
+// preventing that. Package txn/rewind has the rest.
 
 // Past is how some keys were before transactions changed them.
 type Past struct {

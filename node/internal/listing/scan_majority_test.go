@@ -3,9 +3,9 @@ package listing
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestPageWithinOnePartitionNeedsAMajority(t *testing.T) {

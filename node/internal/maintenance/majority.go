@@ -18,7 +18,7 @@ import (
 )
 
 // Collection with marks needs only a majority of each live ring (see package replica for marks, and
-// internal/model/ringmodel for the proof). Each step goes on with the replicas that completed the last:
+// test/model/ringmodel for the proof). Each step goes on with the replicas that completed the last:
 //
 //  1. Raise the GC threshold to the cutoff. No majority can store an older entry from then on.
 //  2. Make the replicas agree below it (agree.go).

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestGCPassContinuesOnlyWithAMajorityOfEveryLiveRing(t *testing.T) {

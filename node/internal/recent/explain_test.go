@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 // Two stores that resume their former identities can form a majority that lacks what the third replica has. An update
 // or a journal's takeover would then give the old state a new version, and overwrite the newer one. So a store is
-// backfilled before it votes. internal/model/witnessmodel checks the rules:
+// backfilled before it votes. test/model/witnessmodel checks the rules:
 //
 //  1. It copies the newer entries from all other replicas, and then applies and takes over their higher marks.
 //  2. Until then it coordinates nothing, and answers only comparisons and the reads of other backfills.

@@ -22,7 +22,7 @@ import (
 // The code in healing*.go refills the partitions that a store has closed because of damage; see package damage.
 //
 // The replica has lost entries that its earlier votes stood for. It votes on such a partition again only after these
-// steps, which internal/model/ringmodel checks:
+// steps, which test/model/ringmodel checks:
 //
 //  1. Drain. Every replica of the partition finishes the operations that it has begun to coordinate. Otherwise one
 //     could add this replica's lost vote to a vote that another replica gives after step 3 has read it.

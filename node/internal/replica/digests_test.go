@@ -3,10 +3,10 @@ package replica
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/antientropy"
+	"github.com/thunderdb/thunderdb/test/testkit/fakes"
 )
 
 func TestDigestsEqualThoseOfAScan(t *testing.T) {

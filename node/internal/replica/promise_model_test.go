@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/model/search"
+	"github.com/thunderdb/thunderdb/test/model/search"
 )
 
 // This is a model of conditional writes (docs/design/replication.md). It visits all states of one

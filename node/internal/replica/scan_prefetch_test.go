@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 func TestPagePrefetchesOnlyTheValuesThatItSends(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/suspend"
+	"github.com/thunderdb/thunderdb/test/testkit/suspend"
 )
 
 func TestPauseOfTheProcessDoesNotMakeItsStoreOverdue(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
-	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/test/testkit/ringtest"
 )
 
 // clusterOf returns the members s1, s2 and so on, one for each word.

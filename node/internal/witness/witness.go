@@ -1,4 +1,4 @@
-// Package witness detects that a node runs on an old copy of its store. internal/model/witnessmodel checks its rules:
+// Package witness detects that a node runs on an old copy of its store. test/model/witnessmodel checks its rules:
 //
 //  1. A node regularly saves a new position: the random ID of its process, and a count. It keeps the last position of
 //     its earlier processes too. A count or a clock bound alone would not do, because a copy can catch up with it.

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
 func TestLogWorksWhenASystemCallIsForbidden(t *testing.T) {
