@@ -49,8 +49,8 @@ func TestBasicPasswordDoesNotAdmitWritesFromOtherOrigins(t *testing.T) {
 	f := newFake(t)
 	s := f.serve(t, Config{Accepts: only(clusterToken)})
 	w := ask(s, "PUT", "/v1/kv/k", "v", basicHeader("default", clusterToken), "Sec-Fetch-Site: cross-site")
-	if w.Code != http.StatusForbidden || len(f.entries) > 0 {
-		t.Errorf("got %d %s and %d entries, want 403 and none", w.Code, w.Body, len(f.entries))
+	if w.Code != http.StatusForbidden || len(f.Entries) > 0 {
+		t.Errorf("got %d %s and %d entries, want 403 and none", w.Code, w.Body, len(f.Entries))
 	}
 }
 

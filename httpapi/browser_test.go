@@ -57,8 +57,8 @@ func TestCrossOriginWritesAreRefused(t *testing.T) {
 			}
 		}
 	}
-	if len(f.entries) > 0 {
-		t.Errorf("cross-origin requests wrote %d entries, want none", len(f.entries))
+	if len(f.Entries) > 0 {
+		t.Errorf("cross-origin requests wrote %d entries, want none", len(f.Entries))
 	}
 	for name, h := range map[string]http.Header{
 		"a program":                         {},

@@ -54,7 +54,7 @@ func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
 			}
 		}
 	}
-	for _, e := range f.sorted() {
+	for _, e := range f.Live() {
 		if string(e.Value) != "12" {
 			t.Errorf("a partial record was stored: %q = %q", e.Key, e.Value)
 		}
@@ -76,9 +76,9 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 		w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", test.body, "Content-Type: "+test.contentType)
 		// A slow machine may have sent progress, and with it the status.
 		refused := w.Code == http.StatusUnsupportedMediaType || strings.Contains(w.Body.String(), "import aborted")
-		if !refused || !strings.Contains(w.Body.String(), test.kind) || len(f.sorted()) > 0 {
+		if !refused || !strings.Contains(w.Body.String(), test.kind) || len(f.Live()) > 0 {
 			t.Errorf("import of %q: got %d %s and %d keys, want a refusal with %q and no keys",
-				test.body, w.Code, w.Body, len(f.sorted()), test.kind)
+				test.body, w.Code, w.Body, len(f.Live()), test.kind)
 		}
 	}
 	s := newFake(t).serve(t, Config{})
@@ -100,9 +100,9 @@ func TestBulkRefusesInputThatMayBeMisread(t *testing.T) {
 		w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", test.body, "Content-Type: "+test.contentType)
 		// A slow machine may have sent progress, and with it the status.
 		refused := w.Code == http.StatusBadRequest || strings.Contains(w.Body.String(), "import aborted")
-		if !refused || !strings.Contains(w.Body.String(), test.cause) || len(f.sorted()) > 0 {
+		if !refused || !strings.Contains(w.Body.String(), test.cause) || len(f.Live()) > 0 {
 			t.Errorf("import of %q: got %d %s and %d keys, want a refusal with %q and no keys",
-				test.body, w.Code, w.Body, len(f.sorted()), test.cause)
+				test.body, w.Code, w.Body, len(f.Live()), test.cause)
 		}
 	}
 }
@@ -113,12 +113,12 @@ func TestImportStoppedByALateDoubtHasExactTotals(t *testing.T) {
 	table := "key,value\n" + strings.Repeat("a,"+strings.Repeat("1", 100)+"\n", rows) + "value,key\n" + strings.Repeat("2,b\n", 100*rows)
 	f := newFake(t)
 	totals, err := importInto(t, f, client.Options{}, client.CSV, table)
-	if err == nil || !strings.Contains(err.Error(), "line 2002") || totals.Stored != rows || totals.Done || len(f.sorted()) != 1 {
+	if err == nil || !strings.Contains(err.Error(), "line 2002") || totals.Stored != rows || totals.Done || len(f.Live()) != 1 {
 		t.Errorf("got %+v and %v, want %d stored records and the line of the second header", totals, err, rows)
 	}
 	f = newFake(t)
 	reply := ask(f.serve(t, Config{}), "POST", "/v1/bulk", table, "Content-Type: text/csv").Body.String()
-	if !strings.Contains(reply, "line 2002") || !strings.Contains(reply, `"stored":2000`) || strings.Contains(reply, `"done"`) || len(f.sorted()) != 1 {
+	if !strings.Contains(reply, "line 2002") || !strings.Contains(reply, `"stored":2000`) || strings.Contains(reply, `"done"`) || len(f.Live()) != 1 {
 		t.Errorf("/v1/bulk: got %s, want %d stored records and the line of the second header", reply, rows)
 	}
 }
@@ -141,13 +141,13 @@ func TestImportStopsAtARecordOfAnotherDatabase(t *testing.T) {
 		for _, query := range []string{"?db=0", "?db=5"} {
 			f := newFake(t)
 			reply := ask(f.serve(t, Config{}), "POST", "/v1/bulk"+query, input, "Content-Type: application/x-ndjson").Body.String()
-			if !strings.Contains(reply, "belongs to database 3") || strings.Contains(reply, `"done"`) || len(f.sorted()) != keys {
+			if !strings.Contains(reply, "belongs to database 3") || strings.Contains(reply, `"done"`) || len(f.Live()) != keys {
 				t.Errorf("%s: got %s and the keys %q, want a refusal and %d keys", query, reply, storedPairs(f), keys)
 			}
 		}
 		f := newFake(t)
 		_, err := importInto(t, f, client.Options{DB: 5}, client.NDJSON, input)
-		if !errors.Is(err, client.ErrBadRequest) || len(f.sorted()) != keys {
+		if !errors.Is(err, client.ErrBadRequest) || len(f.Live()) != keys {
 			t.Errorf("client: got %v and the keys %q, want a refusal and %d keys", err, storedPairs(f), keys)
 		}
 	}

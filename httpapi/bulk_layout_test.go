@@ -68,7 +68,7 @@ func TestBulkRefusesAHeaderInText(t *testing.T) {
 }
 
 func storedPairs(f *fake) (pairs string) {
-	for _, e := range f.sorted() {
+	for _, e := range f.Live() {
 		pairs += string(e.Key) + "=" + string(e.Value) + ";"
 	}
 	return pairs
@@ -93,7 +93,7 @@ func TestTableIsImportedWithoutSpareMemory(t *testing.T) {
 		s.memory.Free(other)
 	}
 	reply := ask(s, "POST", "/v1/bulk", table.String(), "Content-Type: text/csv").Body.String()
-	if len(f.sorted()) != rows || s.spareUsed.Load() != 0 {
+	if len(f.Live()) != rows || s.spareUsed.Load() != 0 {
 		t.Errorf("got %s, and %d spare bytes remain in use", reply, s.spareUsed.Load())
 	}
 }

@@ -43,7 +43,7 @@ func TestImportReadsOnIfItsClientReadsOnlyAfterSending(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{bulkPath, bulkCheckPath} {
 		for _, pause := range []time.Duration{0, 40 * time.Second} { // The longer upload outlasts the stream timeout.
-			inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
+			inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
 				c := dial()
 				defer c.Close()
 				request := badImport(path, "")
@@ -85,7 +85,7 @@ func TestImportListsEveryErrorForAClientThatReadsWhileItSends(t *testing.T) {
 		{between: 200 * time.Millisecond},
 		{first: 50 * time.Second, headers: "ThunderDB-Full-Duplex: true\r\n"},
 	} {
-		inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
+		inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
 			c := dial()
 			defer c.Close()
 			go io.WriteString(c, badImport(bulkPath, test.headers))
@@ -99,7 +99,7 @@ func TestImportListsEveryErrorForAClientThatReadsWhileItSends(t *testing.T) {
 
 func TestImportWaitsForTheClientOfAnOlderRelease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
 		c := dial()
 		defer c.Close()
 		request, err := http.ReadRequest(bufio.NewReader(strings.NewReader(badImport(bulkPath, ""))))

@@ -41,7 +41,7 @@ func TestImportStoresGoodLinesAndReportsFailedOnes(t *testing.T) {
 	if w.Code != http.StatusOK || w.Body.String() != want || header(w, "Content-Type") != "application/x-ndjson" {
 		t.Errorf("import: got %d %s, want 200 with the NDJSON %s", w.Code, w.Body, want)
 	}
-	if v := f.entries["b"].Value; string(v) != "3 4" {
+	if v := f.Entries["b"].Value; string(v) != "3 4" {
 		t.Errorf("after the import b = %q, want \"3 4\"", v)
 	}
 	metrics := ask(s, "GET", "/metrics", "").Body.String()
@@ -241,7 +241,7 @@ func TestTruncatedImportDropsThePartialLineAndSendsNoTotals(t *testing.T) {
 	if strings.Contains(string(answer), "done") || strings.Contains(string(answer), `"stored":2`) {
 		t.Errorf("truncated import: got %s, want neither totals nor 2 stored records", answer)
 	}
-	if _, stored := f.entries["b"]; stored {
+	if _, stored := f.Entries["b"]; stored {
 		t.Error("half a line was stored")
 	}
 }
@@ -309,8 +309,8 @@ func TestExportAndImportPreserveValuesTypesAndExpiry(t *testing.T) {
 	if want := `{"read":2504,"stored":2504,"failed":0,"done":true}` + "\n"; !strings.HasSuffix(w.Body.String(), want) { // Progress may come first on a slow machine.
 		t.Fatalf("import: got %s, want it to end with %s", w.Body, want)
 	}
-	for _, e := range from.sorted() {
-		got, found := to.entries[string(e.Key)]
+	for _, e := range from.Live() {
+		got, found := to.Entries[string(e.Key)]
 		if strings.HasPrefix(string(e.Key), "q/") {
 			if found {
 				t.Errorf("%q was exported, want only keys with the prefix p/", e.Key)
@@ -324,8 +324,8 @@ func TestExportAndImportPreserveValuesTypesAndExpiry(t *testing.T) {
 			t.Errorf("%q is %+v, want %+v", e.Key, got, e)
 		}
 	}
-	if len(to.entries) != 2504 {
-		t.Errorf("the import stored %d entries, want 2504", len(to.entries))
+	if len(to.Entries) != 2504 {
+		t.Errorf("the import stored %d entries, want 2504", len(to.Entries))
 	}
 }
 
@@ -369,7 +369,7 @@ func TestImportWithIfNoneMatchKeepsExistingKeys(t *testing.T) {
 	if want := `{"read":2,"stored":1,"failed":0,"existing":1,"done":true}` + "\n"; w.Body.String() != want {
 		t.Errorf("import: got %d %s, want %s", w.Code, w.Body, want)
 	}
-	if a, b := f.entries["a"].Value, f.entries["b"].Value; string(a) != "old" || string(b) != "new" {
+	if a, b := f.Entries["a"].Value, f.Entries["b"].Value; string(a) != "old" || string(b) != "new" {
 		t.Errorf("after the import a = %q and b = %q, want old and new", a, b)
 	}
 }
@@ -425,9 +425,9 @@ func TestImportStopsAtTheClientsTimeout(t *testing.T) {
 				return nil
 			}
 			w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", "a 1\nb 2\nc 3\nd 4\ne 5\n", "Content-Type: text/plain", header)
-			if done := strings.Contains(w.Body.String(), `"done":true`); len(f.entries) != want || done != (want == 5) {
+			if done := strings.Contains(w.Body.String(), `"done":true`); len(f.Entries) != want || done != (want == 5) {
 				t.Errorf("import with %s stored %d records and returned %s; want %d records, and totals only after all 5",
-					header, len(f.entries), w.Body, want)
+					header, len(f.Entries), w.Body, want)
 			}
 		})
 	}

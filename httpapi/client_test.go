@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,7 @@ func TestClientWritesReadsListsAndDeletesABinaryKey(t *testing.T) {
 	for info, err := range c.Keys(ctx, "") {
 		keys = append(keys, fmt.Sprint(info.RawKey(), info.Size, err))
 	}
+	slices.Sort(keys)
 	if got, want := fmt.Sprintf("%q", keys), fmt.Sprintf("%q", []string{"b0 <nil>", key + "8 <nil>"}); got != want {
 		t.Errorf("keys %s, want %s", got, want)
 	}

@@ -89,12 +89,13 @@ func TestCommandRouteEnforcesPermissionsAndPrefixes(t *testing.T) {
 func TestCommandReportsUnknownOutcomes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	f.do = func(_ context.Context, op *kv.Op) error {
+	f.Fail = func(_ context.Context, op *kv.Op) error {
 		return map[string]error{"lost": errUnavailableForTest, "unsent": node.ErrNotReady}[string(op.Key)]
 	}
 	s := f.serve(t, Config{})
 	for body, unknown := range map[string]bool{
-		`["GET","lost"]`: false, `["INCR","unsent"]`: false, `["INCR","lost"]`: true, `["MSET","a",1,"unsent",1]`: true,
+		`["GET","lost"]`: false, `["INCR","unsent"]`: false, `["INCR","lost"]`: true,
+		`["MSET","a",1,"unsent",1]`: false, // It is atomic, so it has not set a.
 	} {
 		if w := ask(s, "POST", commandPath, body); w.Code != 503 || strings.Contains(w.Body.String(), `"applied":"unknown"`) != unknown {
 			t.Errorf("command %s: got %d %s, want 503 (outcome unknown: %t)", body, w.Code, w.Body, unknown)

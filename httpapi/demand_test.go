@@ -59,8 +59,8 @@ func TestWritesHonorOrRefuseHeadersThatChangeTheirMeaning(t *testing.T) {
 				w.Code == 400 && !strings.Contains(strings.ToLower(w.Body.String()), strings.ToLower(header)) {
 				t.Errorf("%s with %s: %d %s, want %d", name, line, w.Code, w.Body, wanted)
 			}
-			if kept := string(f.entries["k"].Value) == "old"; kept != (wanted != 200) {
-				t.Errorf("%s with %s: k is now %v, want changed = %t", name, line, f.entries["k"], wanted == 200)
+			if kept := string(f.Entries["k"].Value) == "old"; kept != (wanted != 200) {
+				t.Errorf("%s with %s: k is now %v, want changed = %t", name, line, f.Entries["k"], wanted == 200)
 			}
 		}
 		if w := ask(newFake(t).serve(t, Config{}), "GET", "/v1/keys", "", line); w.Code != http.StatusOK {

@@ -31,7 +31,7 @@ func TestPutStoresOnlyABodyThatMatchesItsDigest(t *testing.T) {
 		s := f.serve(t, Config{})
 		ask(s, "PUT", "/v1/kv/k", "old")
 		w := ask(s, "PUT", c.target, c.body, c.headers...)
-		value := string(f.entries["k"].Value)
+		value := string(f.Entries["k"].Value)
 		if c.stored && (w.Code != 204 || value != c.body) {
 			t.Errorf("%s: got %d %s and the value %q, want 204 and %q", name, w.Code, w.Body, value, c.body)
 		}

@@ -30,11 +30,11 @@ func TestListingPagesThroughLiveKeysAndValidatesItsParameters(t *testing.T) {
 	ask(s, "PUT", "/v1/kv/p-deleted", "")
 	ask(s, "DELETE", "/v1/kv/p-deleted", "")
 	first := ask(s, "GET", "/v1/keys?prefix=p&limit=1", "")
-	want := `{"keys":[{"key":"p/a","etag":"\"0190000000010000-0000000000000007\"","size":3}],"cursor":"cC9h","complete":false}` + "\n"
+	want := `{"keys":[{"key":"p/a","etag":"\"0190000000010000-0000000000000007\"","size":3}],"cursor":"cP8=","complete":false}` + "\n"
 	if first.Body.String() != want {
 		t.Errorf("first page: got %swant %s", first.Body, want)
 	}
-	second := ask(s, "GET", "/v1/keys?prefix=p&limit=1&cursor=cC9h", "")
+	second := ask(s, "GET", "/v1/keys?prefix=p&limit=1&cursor=cP8=", "")
 	want = `{"keys":[{"key_b64":"cP8=","etag":"\"0190000000020000-0000000000000007\"","size":0,` +
 		`"expires":"2065-01-24T05:20:00.5Z"}],"cursor":"","complete":true}` + "\n"
 	if second.Body.String() != want {
@@ -68,7 +68,7 @@ func TestKeysThatExpireAfterTheYear9999CanBeReadAndExported(t *testing.T) {
 	s := f.serve(t, Config{})
 	const maxExpiry = 253402300799999 // the end of the year 9999
 	for key, expires := range map[string]int64{"late": maxExpiry + 1, "later": 253402318799000, "last": math.MaxInt64} {
-		f.entries[key] = kv.Entry{Key: []byte(key), Expires: expires, Version: kv.Version{Time: 1}}
+		f.Entries[key] = kv.Entry{Key: []byte(key), Expires: expires, Version: kv.Version{Time: 1}}
 		told := header(ask(s, "GET", "/v1/kv/"+key, ""), headerExpires)
 		if _, err := time.Parse(time.RFC3339, told); err != nil {
 			t.Errorf("GET %s: the expiry is not in RFC 3339 format: %v", key, err)
@@ -81,7 +81,7 @@ func TestKeysThatExpireAfterTheYear9999CanBeReadAndExported(t *testing.T) {
 	}
 	restored := newFake(t)
 	wantResponse(t, ask(restored.serve(t, Config{}), "POST", bulkPath, ask(s, "GET", "/v1/export", "").Body.String(), asNDJSON), 200, `"stored":3`)
-	for key, e := range restored.entries {
+	for key, e := range restored.Entries {
 		if e.Expires != maxExpiry {
 			t.Errorf("%s was imported with the expiry %d, want the end of the year 9999", key, e.Expires)
 		}
@@ -253,7 +253,7 @@ func TestClusterExplainAndRingRoutesReportTheNodesState(t *testing.T) {
 	const well = `{"state":"ok","problems":[],`
 	const member = `"members":[{"name":"n1","http":"h:1","peer":"h:2","gossip":"h:3","status":"alive","weight":1,` +
 		`"zone":"z","partitions":4,"keys":5,"bytes":6,"version":"v7","trouble":"no disk","lacks":"store full","silent":true,` +
-		`"requests":8,"request_micros":9,"repaired":10,"store_bytes":11,"store_limit":12}]}` + "\n"
+		`"requests":8,"request_micros":9,"repaired":10,"store_bytes":11,"store_limit":12}],"executor_state":"none"}` + "\n"
 	check := func(path, want string) {
 		t.Helper()
 		if w := ask(s, "GET", path, ""); w.Code != http.StatusOK || w.Body.String() != want {
@@ -274,7 +274,7 @@ func TestClusterExplainAndRingRoutesReportTheNodesState(t *testing.T) {
 		`"last_repair":"2033-05-18T03:33:20Z","foreign":["c2"],`+member)
 	check("/v1/explain/a%2F%FF", `{"key_b64":"YS//","partition":3,"owner":"n2","replicas":[`+
 		`{"name":"n2","addr":"127.0.0.1:8081","alive":true,"version":"0190000000010000-0000000000000007","written":"2024-06-10T02:35:18.401Z","state":"live"},`+
-		`{"name":"n1","addr":"127.0.0.1:8080","alive":false,"state":"unknown"}],"ring_version":17}`+"\n")
+		`{"name":"n1","addr":"127.0.0.1:8080","alive":false,"state":"unknown"}],"ring_version":17,"executor_state":"none"}`+"\n")
 
 	f.next = f.ring
 	var doc client.Ring

@@ -19,7 +19,7 @@ func TestLongExportExtendsItsHold(t *testing.T) {
 	s := f.serve(t, Config{Now: func() time.Time { return time.UnixMilli(began + elapsed.Load()) }})
 	for i := range 3001 {
 		key := fmt.Sprint(i)
-		f.entries[key] = kv.Entry{Key: []byte(key)}
+		f.Entries[key] = kv.Entry{Key: []byte(key)}
 	}
 	var retains []bool
 	f.list = func(req node.ListRequest) error {

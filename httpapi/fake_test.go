@@ -7,11 +7,9 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,21 +20,19 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 	"github.com/thunderdb/thunderdb/service"
-	"github.com/thunderdb/thunderdb/service/redis/command"
 	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
-// fake is a node that stores its entries in a map. Its func fields, if set, run before the default behavior. A test
+// fake is a node in memory. Its func fields, if set, run before the default behavior. A test
 // that serves it on a real connection must modify it through change.
 type fake struct {
-	fakenode.Base
+	*fakenode.Node
 
-	mu      sync.Mutex // guards the fields below in tests that use change
-	entries map[string]kv.Entry
-	stamp   uint64
-	ring    *ring.Ring
-	next    *ring.Ring
-	status  node.Status
+	mu     sync.Mutex // guards the fields below in tests that use change
+	ring   *ring.Ring
+	next   *ring.Ring
+	status node.Status
 
 	do             func(ctx context.Context, op *kv.Op) error // an error fails the operation
 	leave          func() error
@@ -58,7 +54,11 @@ func newFake(t testing.TB) *fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fake{entries: make(map[string]kv.Entry), ring: r, status: node.Status{State: health.OK}}
+	n := fakenode.Start(t, fakenode.Options{
+		Transactions: txn.Config{Functions: Functions()},
+		VersionOf:    func(n uint64) kv.Version { return kv.Version{Time: 0x0190_0000_0000_0000 + n<<16, Node: 7} },
+	})
+	return &fake{Node: n, ring: r, status: node.Status{State: health.OK}}
 }
 
 // change calls set with f.mu held.
@@ -88,70 +88,18 @@ func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 			return reply
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	old, found := f.entries[string(op.Key)]
-	now := time.Now().UnixMilli()
-	live := found && old.Live(now)
-	if op.Verb == kv.Get {
-		reply.Receipt.Answered, reply.Receipt.Repaired = reply.Receipt.Need, 1
-		reply.Entry = old
-		reply.Entry.Value = append(dst[:0], old.Value...)
-		if !live {
-			reply.Err = kv.ErrNotFound
-		}
-		return reply
+	receipt := reply.Receipt
+	reply.Result = f.Node.Do(ctx, op, dst).Result
+	switch {
+	case op.Verb == kv.Get:
+		receipt.Answered = receipt.Need
+		receipt.Repaired = 1
+	case reply.Err == nil:
+		receipt.Answered = 3
+		receipt.Durable = 2
+		receipt.Hinted = 1
 	}
-	if op.If != nil && !op.If.Holds(&old, now) {
-		reply.Err, reply.Entry = kv.ErrPrecondition, old
-		return reply
-	}
-	reply.Receipt.Answered, reply.Receipt.Durable, reply.Receipt.Hinted = 3, 2, 1
-	reply.Existed = live
-	if op.Verb == kv.Delete && !live {
-		return reply
-	}
-	if op.Verb == kv.Update {
-		return f.update(op, &old, live, reply)
-	}
-	f.stamp++
-	e := kv.Entry{
-		Key: bytes.Clone(op.Key), Value: bytes.Clone(op.Value), ContentType: op.ContentType,
-		Expires: op.Expires, Version: kv.Version{Time: 0x0190_0000_0000_0000 + f.stamp<<16, Node: 7},
-		Deleted: op.Verb == kv.Delete,
-	}
-	f.entries[string(op.Key)] = e
-	e.Value = nil
-	reply.Entry = e
-	return reply
-}
-
-// update runs op's function on the old entry and stores the result. The caller holds f.mu.
-func (f *fake) update(op *kv.Op, old *kv.Entry, live bool, reply node.Reply) node.Reply {
-	if !live {
-		old = nil
-	}
-	apply := Functions()[op.Change.Func]
-	if apply == nil {
-		apply = command.Functions()[op.Change.Func]
-	}
-	next, answer, err := apply(old, op.Change.Args, 0)
-	if err != nil {
-		return node.Reply{Result: kv.Result{Err: err}}
-	}
-	if next == nil {
-		reply.Entry = kv.Entry{Value: answer}
-		return reply
-	}
-	f.stamp++
-	e := *next
-	e.Version = kv.Version{Time: 0x0190_0000_0000_0000 + f.stamp<<16, Node: 7}
-	if op.Expires != 0 {
-		e.Expires = op.Expires
-	}
-	f.entries[string(op.Key)] = e
-	reply.Entry = e
-	reply.Entry.Value = answer
+	reply.Receipt = receipt
 	return reply
 }
 
@@ -187,41 +135,15 @@ func (f *fake) List(ctx context.Context, req node.ListRequest) (node.Page, error
 	if err != nil {
 		return node.Page{}, node.ErrBadCursor
 	}
-	page, limit := node.Page{Complete: true}, min(req.Limit, 1000) // pages may be short
-	for _, e := range f.sorted() {
-		switch {
-		case !strings.HasPrefix(string(e.Key), string(req.Prefix)), bytes.Compare(e.Key, after) <= 0 && req.Cursor != "":
-			continue
-		case len(page.Entries) == limit:
-			page.Cursor = base64.URLEncoding.EncodeToString(page.Entries[limit-1].Key)
-			page.Complete = false
-			return page, nil
-		}
-		listed := node.Listed{Entry: e, Size: len(e.Value)}
-		if !req.Values {
-			listed.Value = nil
-		}
-		page.Entries = append(page.Entries, listed)
-	}
-	return page, nil
-}
-
-// sorted returns the live entries by key.
-func (f *fake) sorted() []kv.Entry {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var all []kv.Entry
-	for _, e := range f.entries {
-		if e.Live(time.Now().UnixMilli()) {
-			all = append(all, e)
-		}
-	}
-	slices.SortFunc(all, func(a, b kv.Entry) int { return cmp.Compare(string(a.Key), string(b.Key)) })
-	return all
+	req.Cursor = string(after)
+	req.Limit = min(req.Limit, 1000) // Pages may be short.
+	page, err := f.Node.List(ctx, req)
+	page.Cursor = base64.URLEncoding.EncodeToString([]byte(page.Cursor))
+	return page, err
 }
 
 func (f *fake) Snapshot(_ context.Context, visit func(*kv.Entry) bool) error {
-	for _, e := range f.sorted() {
+	for _, e := range f.Live() {
 		if !visit(&e) {
 			break
 		}
@@ -232,7 +154,7 @@ func (f *fake) Snapshot(_ context.Context, visit func(*kv.Entry) bool) error {
 func (f *fake) Status(context.Context) (node.Status, error) { return f.status, f.Ready() }
 
 func (f *fake) Explain(_ context.Context, key []byte) (node.Explanation, error) {
-	e := f.entries[string(key)]
+	e := f.Entries[string(key)]
 	return node.Explanation{
 		Partition: 3, Owner: "n2", Ring: 17,
 		Replicas: []node.ReplicaState{
@@ -310,7 +232,7 @@ func (l *fakeLoad) Add(rec node.Record) error {
 	if rec.Create {
 		op.If = &kv.Condition{NoneMatchAny: true}
 	}
-	if l.f.Do(l.ctx, op, nil).Err != nil {
+	if l.f.Do(context.WithoutCancel(l.ctx), op, nil).Err != nil {
 		l.count(&l.existing)
 		return nil
 	}
@@ -350,7 +272,7 @@ func (f *fake) serve(t testing.TB, cfg Config) *Server {
 	return serveNode(t, f, cfg)
 }
 
-func (*fake) Engines() service.Engines { return service.Engines{} }
+func (f *fake) Engines() service.Engines { return service.Engines{Transactions: f.Layer} }
 
 func serveNode(t testing.TB, n Node, cfg Config) *Server {
 	t.Helper()

@@ -35,7 +35,7 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		clear(node.entries)
+		clear(node.Entries)
 		w := newRecorder()
 		defer func() {
 			if p := recover(); p != nil && !errors.Is(p.(error), http.ErrAbortHandler) {

@@ -28,8 +28,16 @@ type guarded struct {
 }
 
 func withGuard(t *testing.T, f *fake, permissions string, test func(g guarded)) {
+	withGuardOn(t, func(*testing.T) *fake { return f }, permissions, test)
+}
+
+// withGuardOn starts the node in the bubble, as a request needs that reaches its executor.
+func withGuardOn(t *testing.T, start func(*testing.T) *fake, permissions string, test func(g guarded)) {
 	clients := clientsOf(t, "app "+permissions)
-	inBubble(t, f.serving(Config{Accepts: only(clusterToken), Clients: clients}), func(t *testing.T, dial func(...string) net.Conn) {
+	serve := func(t *testing.T) *Server {
+		return start(t).serve(t, Config{Accepts: only(clusterToken), Clients: clients})
+	}
+	inBubble(t, serve, func(t *testing.T, dial func(...string) net.Conn) {
 		test(guarded{t, clients, dial})
 	})
 }
@@ -114,7 +122,7 @@ func TestIdleImportEndsWithItsCountsAndTheCause(t *testing.T) {
 					g.Errorf("got %q after %v, want a whole response without done within %v", text, took, grantAge)
 				}
 			})
-			if _, stored := f.entries["c"]; stored {
+			if _, stored := f.Entries["c"]; stored {
 				t.Error("the incomplete line was stored")
 			}
 		})
@@ -132,17 +140,20 @@ func TestImportWithANarrowerPrefixEndsAtTheFirstRecordOutsideIt(t *testing.T) {
 		io.WriteString(c, chunk("a/2 x\nb/3 x\na/4 x\n"))
 		g.expect(<-got, `{"read":2,"stored":2,"failed":0}`+"\n"+`{"error":"import aborted: `, `may only use keys that begin with \"a/\"`)
 	})
-	if len(f.entries) != 2 {
-		t.Errorf("%d keys were stored, want 2", len(f.entries))
+	if len(f.Entries) != 2 {
+		t.Errorf("%d keys were stored, want 2", len(f.Entries))
 	}
 }
 
 func TestReloadThatStillAllowsARequestInterruptsNothing(t *testing.T) {
 	t.Parallel()
 	for _, after := range []string{"read write", "read write admin", "read write prefix=a/"} {
-		f := newFake(t)
-		f.fill("a/", 2000)
-		withGuard(t, f, "read write", func(g guarded) {
+		filled := func(t *testing.T) *fake {
+			f := newFake(t)
+			f.fill("a/", 2000)
+			return f
+		}
+		withGuardOn(t, filled, "read write", func(g guarded) {
 			load := g.begin("POST "+bulkPath, textStream, chunk("a/x 1\n"))
 			loaded := answerLater(load)
 			export := g.begin("GET /v1/export?prefix=a/", bothMarkers, "")
@@ -178,12 +189,15 @@ func TestRevocationEndsEveryIdleUpload(t *testing.T) {
 
 func TestRevocationEndsEveryDownloadToAStalledClient(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.fill("k", 2000)
-	f.Do(t.Context(), &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("large"), Value: []byte(strings.Repeat("x", 1<<20))}}, nil)
+	filled := func(t *testing.T) *fake {
+		f := newFake(t)
+		f.fill("k", 2000)
+		f.Do(t.Context(), &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("large"), Value: []byte(strings.Repeat("x", 1<<20))}}, nil)
+		return f
+	}
 	for _, path := range []string{"/v1/export", "/snapshot", "/snapshot?scope=cluster", "/v1/kv/large", "/get/large", "/v1/keys?values=true"} {
 		for _, after := range []string{"", "write", "read prefix=other/"} {
-			withGuard(t, f, "read", func(g guarded) {
+			withGuardOn(t, filled, "read", func(g guarded) {
 				c := g.begin("GET "+path, bothMarkers, "")
 				g.allow(after)
 				time.Sleep(grantAge + lastWrite + time.Millisecond)
@@ -214,11 +228,14 @@ func TestClientThatKeepsReadingCannotProlongARevokedRequest(t *testing.T) {
 
 func TestRevokedExportNeverLooksComplete(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	f.fill("k", 5000)
-	f.list = func(node.ListRequest) error { time.Sleep(grantAge * 3 / 4); return nil }
+	slow := func(t *testing.T) *fake {
+		f := newFake(t)
+		f.fill("k", 5000)
+		f.list = func(node.ListRequest) error { time.Sleep(grantAge * 3 / 4); return nil }
+		return f
+	}
 	for headers, want := range map[string]string{bothMarkers: `{"error":{`, "ThunderDB-End-Marker: true\r\n": "(cut)", "": "(cut)"} {
-		withGuard(t, f, "read", func(g guarded) {
+		withGuardOn(t, slow, "read", func(g guarded) {
 			c := g.begin("GET /v1/export", headers, "")
 			g.allow("")
 			text := answer(c)

@@ -43,14 +43,14 @@ func TestKeysInPathsKeepEveryByte(t *testing.T) {
 		if resp, body := exchangeRaw(t, c, in, put); resp.StatusCode != http.StatusCreated {
 			t.Errorf("PUT %q: got %d %s, want 201", path, resp.StatusCode, body)
 		}
-		if stored := f.sorted(); len(stored) != 1 || string(stored[0].Key) != key {
+		if stored := f.Live(); len(stored) != 1 || string(stored[0].Key) != key {
 			t.Errorf("PUT %q stored %v, want only the key %q", path, stored, key)
 		}
 		get := "GET /v1/kv/" + path + " HTTP/1.1\r\nHost: n\r\n\r\n"
 		if resp, body := exchangeRaw(t, c, in, get); resp.StatusCode != http.StatusOK || body != "v" {
 			t.Errorf("GET %q: got %d %q, want 200 v", path, resp.StatusCode, body)
 		}
-		f.change(func() { clear(f.entries) })
+		f.change(func() { clear(f.Entries) })
 	}
 }
 

@@ -36,7 +36,7 @@ func TestLegacyGetReturnsTheJSONThatWasPut(t *testing.T) {
 		if value[0] == '"' {
 			want = service.TextType
 		}
-		if e := f.entries[`k"1`]; e.ContentType != want {
+		if e := f.Entries[`k"1`]; e.ContentType != want {
 			t.Errorf("POST /put stored %s as %s, want %s", value, e.ContentType, want)
 		}
 	}
@@ -104,8 +104,8 @@ func TestLegacyRoutesServeValidRequestsAndExplainRefusals(t *testing.T) {
 				w.Code == 200 && body != test.want {
 				t.Errorf("%s %s: got %d %s, want %d with %q", test.method, test.target, w.Code, body, test.status, test.want)
 			}
-			if _, deleted := f.entries["a/b"]; test.method == "DELETE" && test.target == "/delete/a/b" &&
-				(!deleted || !f.entries["a/b"].Deleted) {
+			if _, deleted := f.Entries["a/b"]; test.method == "DELETE" && test.target == "/delete/a/b" &&
+				(!deleted || !f.Entries["a/b"].Deleted) {
 				t.Error("DELETE /delete/a/b left no tombstone")
 			}
 		})
@@ -159,7 +159,8 @@ func TestSnapshotFailsOnAnythingButText(t *testing.T) {
 }
 
 func wantSnapshotToFail(t *testing.T, path, value, named string) {
-	s := newFake(t).serve(t, Config{})
+	f := newFake(t)
+	s := f.serve(t, Config{})
 	addr := start(t, s)
 	ask(s, "PUT", "/v1/kv/"+path, value)
 	namesCause := func(text string) bool {
@@ -172,7 +173,11 @@ func wantSnapshotToFail(t *testing.T, path, value, named string) {
 		}
 	}
 
-	ask(s, "PUT", "/v1/kv/a", strings.Repeat("x", 2*streamBuffer)) // Now the response starts before that key.
+	first := "a"
+	for f.Ring().Partition([]byte(first)) != 0 {
+		first += "a"
+	}
+	ask(s, "PUT", "/v1/kv/"+first, strings.Repeat("x", 2*streamBuffer)) // Now the response starts before that key.
 	for _, target := range targets {
 		c := dial(t, addr)
 		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: n\r\n\r\n", target)

@@ -116,11 +116,10 @@ func TestClientsThatHoldMemoryDoNotStarveOthers(t *testing.T) {
 	for name, request := range hostile {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFake(t)
 			memory := budget.New(1 << 20)
 			large := strings.Repeat("v", 200<<10)
 			newServer := func(t *testing.T) *Server {
-				s := f.serve(t, Config{Memory: memory, Limits: Limits{Value: 256 << 10}})
+				s := newFake(t).serve(t, Config{Memory: memory, Limits: Limits{Value: 256 << 10}})
 				ask(s, "PUT", "/v1/kv/large", large)
 				ask(s, "PUT", "/v1/kv/small", "v")
 				return s
@@ -218,7 +217,7 @@ func TestMemoryLimitsConcurrentReadsAfterALargeValue(t *testing.T) {
 // An import never counts as in flight.
 func TestRequestsWithUnfinishedBodiesDoNotCountAsInFlight(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{Limits: Limits{InFlight: 1}}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{Limits: Limits{InFlight: 1}}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for _, request := range []string{
 			"PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\nv",
 			"POST /v1/batch HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\n[",
@@ -246,7 +245,7 @@ func TestRequestsWithUnfinishedBodiesDoNotCountAsInFlight(t *testing.T) {
 // The new connections stay even though their address has two and every other address has one.
 func TestConnectionLimitSparesNewConnectionsAmongManyAddresses(t *testing.T) {
 	t.Parallel()
-	inBubbleFrom(t, newFake(t).serving(Config{Limits: Limits{Connections: 64}}), func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
+	inBubbleFrom(t, servingNewFake(Config{Limits: Limits{Connections: 64}}), func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
 		for i := range 64 {
 			time.Sleep(time.Millisecond)
 			defer dial(byte(2 + i)).Close()

@@ -51,8 +51,8 @@ func TestOnlyPublicRoutesAnswerWithoutAValidToken(t *testing.T) {
 			}
 		}
 	}
-	if len(f.entries) > 0 {
-		t.Errorf("unauthenticated requests wrote %d entries, want none", len(f.entries))
+	if len(f.Entries) > 0 {
+		t.Errorf("unauthenticated requests wrote %d entries, want none", len(f.Entries))
 	}
 	for _, shown := range []string{"Bearer " + token, "bearer " + token} {
 		if w := ask("PUT", "/v1/kv/k", shown); w.Code/100 != 2 {

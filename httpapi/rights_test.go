@@ -205,7 +205,7 @@ func TestClientCanReadAndWriteWithinItsPrefix(t *testing.T) {
 			t.Errorf("%s %s: got %d %s, want %d with %q", asked.method, asked.target, w.Code, w.Body, asked.code, asked.says)
 		}
 	}
-	if got := string(f.entries["other"].Value); got != "x" {
+	if got := string(f.Entries["other"].Value); got != "x" {
 		t.Errorf("the key outside the prefix is %q, want it to remain x", got)
 	}
 	w := ask(s, "POST", "/v1/batch", `[{"op":"get","key":"other"},{"op":"delete","key":"other"}]`, as("reader"))

@@ -68,6 +68,11 @@ func (f *fake) serving(cfg Config) func(*testing.T) *Server {
 	return func(t *testing.T) *Server { return f.serve(t, cfg) }
 }
 
+// servingNewFake starts the node in the bubble too.
+func servingNewFake(cfg Config) func(*testing.T) *Server {
+	return func(t *testing.T) *Server { return newFake(t).serve(t, cfg) }
+}
+
 // addressed is a pipe with an address like that of a TCP connection.
 type addressed struct {
 	net.Conn
@@ -115,7 +120,7 @@ func TestHalfClosedConnectionStillGetsItsResponse(t *testing.T) {
 
 func TestBodyTimeoutReportsHowManyBytesArrived(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		begin := time.Now()
 		resp, body := exchangeRaw(t, c, bufio.NewReader(c), "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nabc")
@@ -131,7 +136,7 @@ func TestBodyTimeoutReportsHowManyBytesArrived(t *testing.T) {
 
 func TestHeaderAndIdleTimeoutsCloseTheConnection(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for sent, want := range map[string]time.Duration{
 			"":                                      30 * time.Second,
 			"GET /ping HTTP/1.1\r\nHo":              30 * time.Second,
@@ -152,7 +157,7 @@ func TestHeaderAndIdleTimeoutsCloseTheConnection(t *testing.T) {
 
 func TestTimeoutsRestartForEachRequest(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		in := bufio.NewReader(c)
 		for i := range 20 {
@@ -171,7 +176,7 @@ func TestTimeoutsRestartForEachRequest(t *testing.T) {
 
 func TestOldConnectionIsClosedAfterAResponseAnnouncesIt(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		in := bufio.NewReader(c)
 		for minutes := range 12 {
@@ -189,7 +194,7 @@ func TestOldConnectionIsClosedAfterAResponseAnnouncesIt(t *testing.T) {
 
 func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		begin := time.Now()
 		if _, err := io.WriteString(c, "GET /ping HTTP/1.1\r\nHost: n\r\n\r\n"); err != nil {
@@ -223,10 +228,10 @@ func TestValueLimitAppliesToChunkedAndFixedLengthBodies(t *testing.T) {
 		if !strings.HasPrefix(resp.Status, status) || !strings.Contains(body, text) {
 			t.Errorf("%q: got %s %s, want %s", request, resp.Status, body, want)
 		}
-		if stored := f.sorted(); (len(stored) == 1) != (status == "201") {
+		if stored := f.Live(); (len(stored) == 1) != (status == "201") {
 			t.Errorf("%q stored %v, want one entry if it is valid and none otherwise", request, stored)
 		}
-		f.change(func() { clear(f.entries) })
+		f.change(func() { clear(f.Entries) })
 	}
 }
 
@@ -388,7 +393,7 @@ func TestShutdownDoesNotWaitForConnectionsWithoutARequest(t *testing.T) {
 	t.Parallel()
 	for _, sent := range []string{"", "GET /livez HTTP/1.1\r\nHo"} {
 		var stopped time.Time
-		inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+		inBubble(t, servingNewFake(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 			c := dial()
 			go func() {
 				_, _ = io.WriteString(c, sent)

@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// The fake node has no transaction layer, so a request that passes all checks gets 501.
 func TestTxnRefusesInvalidRequests(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Limits: Limits{Value: 10, BatchOps: 3, BatchBytes: 500}})
@@ -15,7 +14,7 @@ func TestTxnRefusesInvalidRequests(t *testing.T) {
 		status int
 		want   string
 	}{
-		{`{"then":[` + get + `]}`, 501, "feature not enabled"},
+		{`{"then":[` + get + `]}`, 200, `"succeeded":true`},
 		{``, 400, "invalid JSON"},
 		{`{"then":[]} {}`, 400, "invalid JSON at byte 13"},
 		{`[]`, 400, "want a JSON object"},
@@ -45,7 +44,7 @@ func TestTxnRefusesInvalidRequests(t *testing.T) {
 		{`{"then":[{"op":"add","key":"k","by":"1"}]}`, 400, "without quotes"},
 		{`{"then":[{"op":"put","key":"k","value":1}]}`, 400, "value: want a JSON string"},
 		{`{"then":[{"op":"put","key":"k","value":"","ttl":""}]}`, 400, "want a duration"},
-		{`{"then":[{"op":"put","key":"k","value":"","ttl":60}]}`, 501, "feature not enabled"},
+		{`{"then":[{"op":"put","key":"k","value":"","ttl":60}]}`, 200, `"status":201`},
 		{`{"then":[{"op":"put","key":"k","value":"","ttl":0}]}`, 400, "above zero"},
 		{`{"then":[{"op":"put","key":"k","value":"","ttl":[60]}]}`, 400, "ttl: want a number of seconds"},
 		{`{"then":[{"op":"put","key":"k","value":"","content_type":"\u0000hash"}]}`, 400, "control character"},

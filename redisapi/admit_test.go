@@ -12,7 +12,7 @@ import (
 // A command above the cluster's feature level gets an error, and discards a transaction before it starts.
 func TestInadmissibleCommandsChangeNothing(t *testing.T) {
 	t.Parallel()
-	s := New(Config{}, newTransactional(t, 0), hclog.NewNullLogger())
+	s := New(Config{}, newFake(t), hclog.NewNullLogger())
 	for _, name := range []string{"hset", "llen", "rpoplpush", "blpop", "mset"} {
 		s.commands.ByName[name].data.Level = feature.Supported + 1
 	}

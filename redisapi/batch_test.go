@@ -1,10 +1,13 @@
 package redisapi
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -17,7 +20,9 @@ func TestCommandWithManyKeysRunsInPartsWithSeparateTimeouts(t *testing.T) {
 	const maxAsked = 10_000
 	const keys, size = 2*maxAsked + 1, 64 << 20
 	f, memory := newFake(t), budget.New(size)
-	c := dialRaw(t, "tcp", start(t, f, Config{Memory: memory}))
+	s := New(Config{Memory: memory}, f, hclog.NewNullLogger())
+	s.service.PerKeyCommands = true
+	c := dialRaw(t, "tcp", serve(t, s))
 	set, del := []string{"MSET"}, []string{"DEL"}
 	for i := range keys {
 		key := strconv.Itoa(i)
@@ -28,23 +33,24 @@ func TestCommandWithManyKeysRunsInPartsWithSeparateTimeouts(t *testing.T) {
 	}
 	f.mu.Lock()
 	f.batches = nil
+	f.mu.Unlock()
 	done := 0
 	var end time.Time // when the first part ended
-	f.fail = func(*kv.Op) error {
-		switch done++; done {
+	f.failWith(func(ctx context.Context, _ *kv.Op) error {
+		done++
+		switch done {
 		case maxAsked:
 			for begin := time.Now(); time.Since(begin) < 50*time.Millisecond; { // Make the first part slow.
 				time.Sleep(time.Millisecond)
 			}
 			end = time.Now()
 		case maxAsked + 1:
-			if f.until.Before(end.Add(timelimit.Of(requestTimeout))) {
-				t.Errorf("the second part of DEL has a timeout of %v, want the full request timeout", f.until.Sub(end))
+			if until, _ := ctx.Deadline(); until.Before(end.Add(timelimit.Of(requestTimeout))) {
+				t.Errorf("the second part of DEL has a timeout of %v, want the full request timeout", until.Sub(end))
 			}
 		}
 		return nil
-	}
-	f.mu.Unlock()
+	})
 	if got := c.do(t, del...); got != ":"+strconv.Itoa(keys)+"\r\n" {
 		t.Errorf("DEL of %d keys: got %q, want all of them deleted", keys, got)
 	}

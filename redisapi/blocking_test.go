@@ -25,7 +25,7 @@ func (r *raw) awaitClients(t *testing.T, field string, clients int) {
 
 func TestBlockedClientsAreServedInArrivalOrder(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c := dialRaw(t, "tcp", addr)
 	var waiters []*raw
 	for i, line := range []string{"BLPOP other q 0", "BLMOVE q moved LEFT LEFT 0", "BLPOP moved 0", "BLMPOP 0 1 q LEFT COUNT 5"} {
@@ -49,7 +49,7 @@ func TestBlockedClientsAreServedInArrivalOrder(t *testing.T) {
 
 func TestClientThatStoppedWaitingGetsNothing(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c, leaving := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	c.wantReply(t, "*-1", "BRPOP", "q", "0.001")
 	leaving.send(t, "BRPOP", "q", "0")
@@ -64,7 +64,7 @@ func TestClientThatStoppedWaitingGetsNothing(t *testing.T) {
 // A blind SET replaces the claim that sends pushes to the executor.
 func TestWaiterSurvivesAnOverwriteOfItsKey(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c, waiter := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	waiter.send(t, "BLPOP", "q", "0")
 	c.awaitBlocked(t, 1)
@@ -76,7 +76,7 @@ func TestWaiterSurvivesAnOverwriteOfItsKey(t *testing.T) {
 
 func TestBlockedStreamReadersAllWake(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c := dialRaw(t, "tcp", addr)
 	c.pipeline(t, "XADD s 1-1 f old;XGROUP CREATE s g $")
 	var readers []*raw
@@ -95,7 +95,7 @@ func TestBlockedStreamReadersAllWake(t *testing.T) {
 
 func TestWaiterThatLeavesIsNoError(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c := dialRaw(t, "tcp", addr)
 	for _, line := range []string{"BLPOP q 0", "BLMOVE q r LEFT LEFT 0", "BZPOPMIN q 0", "XREAD BLOCK 0 STREAMS q $"} {
 		leaving := dialRaw(t, "tcp", addr)

@@ -10,7 +10,7 @@ func (r *raw) id(t *testing.T) string { return strings.Trim(r.do(t, "CLIENT", "I
 
 func TestClientUnblockEndsAWaitWithATimeoutOrAnError(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c, waiter := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	id := waiter.id(t)
 	c.wantReply(t, ":0", "CLIENT", "UNBLOCK", id)
@@ -32,7 +32,7 @@ func TestClientUnblockEndsAWaitWithATimeoutOrAnError(t *testing.T) {
 
 func TestClientKillClosesTheMatchingConnections(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c, idle, blocked, subscriber := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	idle.do(t, "PING")
 	subscriber.do(t, "SUBSCRIBE", "news")

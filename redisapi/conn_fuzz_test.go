@@ -88,8 +88,8 @@ func checkConnection(t *testing.T, calls string) {
 // serveInBubble runs a server on a simulated network, and fails the test if it logs an error, as it does after a panic.
 // converse pipelines calls on a new connection, and returns all that it receives until the server closes that.
 func serveInBubble(t *testing.T) (converse func(calls string) string) {
-	n := newTransactional(t, 0)
-	n.entries["k"] = kv.Entry{Value: []byte(protectedValue), Version: kv.Version{Time: 1}}
+	n := newFake(t)
+	n.Entries["k"] = kv.Entry{Value: []byte(protectedValue), Version: kv.Version{Time: 1}}
 	var log bytes.Buffer
 	logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: &log})
 	s := New(Config{Accepts: func(token string) bool { return token == testToken }}, n, logger)

@@ -9,7 +9,7 @@ import (
 
 func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
 	t.Parallel()
-	s := New(Config{Connections: 3}, newTransactional(t, 0), hclog.NewNullLogger())
+	s := New(Config{Connections: 3}, newFake(t), hclog.NewNullLogger())
 	addr := serve(t, s)
 	producer, worker, late := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	worker.send(t, "BLPOP", "q", "0")

@@ -41,7 +41,7 @@ func TestValuesMoveToAndFromRedis(t *testing.T) {
 // Collections in pages can be dumped and restored directly, in a transaction and in a script.
 func TestDumpAndRestoreOfCollections(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 1<<10), Config{Value: 2 << 10}))
+	c := dialRaw(t, "tcp", start(t, newFakeWithPages(t, 1<<10), Config{Value: 2 << 10}))
 	for fill, read := range map[string]string{
 		"'RPUSH', 'k', i": "LRANGE k 0 -1", "'SADD', 'k', i": "SORT k", "'HSET', 'k', i, i": "HMGET k 1 300",
 		"'ZADD', 'k', -i, i": "ZRANGE k 0 -1 WITHSCORES", "'XADD', 'k', i, 'f', i": "XRANGE k - +",

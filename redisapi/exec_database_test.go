@@ -12,19 +12,19 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/service/redis/command"
-	"github.com/thunderdb/thunderdb/txn"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 )
 
 // interruptedNode is a node whose next listing, scan or count is followed by something that another client does.
 type interruptedNode struct {
-	transactional
+	*fake
 	next atomic.Pointer[func()]
 }
 
 func startInterrupted(t *testing.T) (n *interruptedNode, addr string) {
 	n = new(interruptedNode)
-	n.transactional = newTransactionalWith(t, txn.Config{}, command.Cluster{Keys: n})
-	n.afterScan.Store(new(n.interrupt))
+	n.fake = newFakeWith(t, fakenode.Options{Cluster: command.Cluster{Keys: n}})
+	n.AfterScan.Store(new(n.interrupt))
 	return n, start(t, n, Config{})
 }
 
@@ -38,13 +38,13 @@ func (n *interruptedNode) Atomic(build node.PageBuilder) node.PageSource { retur
 
 func (n *interruptedNode) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	defer n.interrupt()
-	return n.transactional.List(ctx, req)
+	return n.fake.List(ctx, req)
 }
 
 // Count has exact counts of database 0.
 func (n *interruptedNode) Count(ctx context.Context) ([]node.KeyCount, error) {
 	defer n.interrupt()
-	page, err := n.transactional.List(ctx, node.ListRequest{Limit: 1000})
+	page, err := n.fake.List(ctx, node.ListRequest{Limit: 1000})
 	return []node.KeyCount{{Keys: int64(len(page.Entries)), Agreed: true}}, err
 }
 
@@ -68,7 +68,7 @@ func TestWatchGuardsTheCommandsAfterAListingOrFlush(t *testing.T) {
 
 func TestNobodySeesTheMiddleOfATransactionThatFlushes(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	writer, reader := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	writer.do(t, "SET", "k", "0")
 	var finished atomic.Bool
@@ -113,7 +113,7 @@ func TestListingsAndFlushesInATransactionNeedTheirPermissions(t *testing.T) {
 		sha256.Sum256([]byte(scoped)), sha256.Sum256([]byte(reader)))); err != nil {
 		t.Fatal(err)
 	}
-	addr := start(t, newTransactional(t, 0), Config{Accepts: func(string) bool { return false }, Clients: &clients})
+	addr := start(t, newFake(t), Config{Accepts: func(string) bool { return false }, Clients: &clients})
 	for _, token := range []string{scoped, reader} {
 		c := dialRaw(t, "tcp", addr)
 		c.each(t, "AUTH "+token+";SET app/a 1")

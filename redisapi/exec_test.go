@@ -13,7 +13,7 @@ import (
 
 func TestExecIsAtomicAcrossKeys(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	dialRaw(t, "tcp", addr).do(t, "MSET", "a", "0", "b", "0")
 	var clients sync.WaitGroup
 	for range 4 {
@@ -33,7 +33,7 @@ func TestExecIsAtomicAcrossKeys(t *testing.T) {
 
 func TestQueuedScriptRunsInTheDatabaseSelectedBeforeIt(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	c.each(t, "MULTI;SELECT 1;EVAL redis.call('SET',KEYS[1],'v') 1 k;EXEC")
 	if got, want := c.each(t, "EXISTS k;SELECT 0;EXISTS k"), ":1 +OK :0"; got != want {
 		t.Errorf("EXISTS in the databases 1 and 0: got %q, want %q", got, want)
@@ -43,7 +43,7 @@ func TestQueuedScriptRunsInTheDatabaseSelectedBeforeIt(t *testing.T) {
 // Each line runs on ThunderDB and on Redis, and must get the same replies.
 func TestExecMatchesRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for line := range strings.Lines(`MULTI;SET a 1;LPUSH a x;PING;PUBLISH c m;INCR b;EXEC
 MULTI;SET a 2;SELECT 3;SET a 3;GET a;EXEC;GET a;SELECT 0;GET a
 MULTI;SET a 4;SET b 4;FLUSHDB;SET c 5;MGET a c;EXEC
@@ -69,7 +69,7 @@ func TestExecChecksEveryKey(t *testing.T) {
 		sha256.Sum256([]byte(scoped)), sha256.Sum256([]byte(writer)))); err != nil {
 		t.Fatal(err)
 	}
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Accepts: func(string) bool { return false }, Clients: &clients}))
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Accepts: func(string) bool { return false }, Clients: &clients}))
 	c.do(t, "AUTH", writer)
 	if got, want := c.each(t, "MULTI;SET secret 1;SET app/a 1;GET secret;SET secret 2 GET;INCR secret;EXEC"), "+OK +OK -NOPERM"; !strings.Contains(got, want) || strings.Count(got, "-NOPERM") != 3 {
 		t.Errorf("EXEC without the read permission: got %q, want %q and 3 NOPERM errors in all", got, want)
@@ -89,14 +89,14 @@ func TestExecChecksEveryKey(t *testing.T) {
 
 func TestOversizedTransactionChangesNothing(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	c.wantReply(t, "not enough memory", "EVAL", "redis.call('set', KEYS[1], 1) string.rep('x', 1e9)", "2", "k1", "k2")
 	c.wantReply(t, ":0 ", "EXISTS", "k1", "k2")
 }
 
 func TestPipelineKeepsItsOrderWhileAListOutgrowsItsValue(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 64), Config{}))
+	c := dialRaw(t, "tcp", start(t, newFakeWithPages(t, 64), Config{}))
 	var commands, want []string
 	for i := range 300 {
 		commands, want = append(commands, "RPUSH l "+strconv.Itoa(i), "LLEN l"), append(want, fmt.Sprintf(":%d :%[1]d", i+1))
@@ -125,7 +125,7 @@ func (r *raw) each(t *testing.T, commands string) string {
 func TestOneTransactionBuildsALargeCollection(t *testing.T) {
 	t.Parallel()
 	const elements = 9000
-	c, element := dial(t, start(t, newTransactional(t, 0), Config{}), 2), strings.Repeat("x", 1000)
+	c, element := dial(t, start(t, newFake(t), Config{}), 2), strings.Repeat("x", 1000)
 	tx := c.TxPipeline()
 	for range elements {
 		tx.RPush(t.Context(), "by MULTI", element)

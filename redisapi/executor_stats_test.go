@@ -4,11 +4,11 @@ import "testing"
 
 func TestLongScriptCountsAsOneRequestOfABusyExecutor(t *testing.T) {
 	t.Parallel()
-	n := newTransactional(t, 0)
+	n := newFake(t)
 	c := dialRaw(t, "tcp", start(t, n, Config{}))
 	c.do(t, "EVAL", "redis.call('incr', KEYS[1]) for i = 1, 2e6 do end return redis.call('incr', KEYS[2])", "2", "a", "b")
 	c.do(t, "RENAME", "a", "b") // The script's batch is counted before this one starts.
-	s := n.layer.Stats()
+	s := n.Layer.Stats()
 	if s.LongRunning == 0 || s.Busy < s.LongRunning {
 		t.Errorf("the script has run in the background for %v, and the executor was busy for %v", s.LongRunning, s.Busy)
 	}

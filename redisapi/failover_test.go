@@ -13,7 +13,7 @@ import (
 
 // partitioned is a node that a test can isolate.
 type partitioned struct {
-	transactional
+	*fake
 	isolated atomic.Bool
 }
 
@@ -29,7 +29,7 @@ func wantClosedAfter(t *testing.T, c *raw, want string) {
 
 func TestIsolatedNodeDisconnectsItsClients(t *testing.T) {
 	t.Parallel()
-	n := &partitioned{transactional: newTransactional(t, 0)}
+	n := &partitioned{fake: newFake(t)}
 	s := New(Config{}, n, hclog.NewNullLogger())
 	s.started = s.started.Add(-startPatience)
 	addr := serve(t, s)
@@ -51,7 +51,7 @@ func TestIsolatedNodeDisconnectsItsClients(t *testing.T) {
 func TestClientThatSawAReplicaIsDisconnectedAtThePromotion(t *testing.T) {
 	t.Parallel()
 	for _, question := range [][]string{{"ROLE"}, {"INFO", "replication"}} {
-		n := &partitioned{transactional: newTransactional(t, 0)}
+		n := &partitioned{fake: newFake(t)}
 		n.isolated.Store(true)
 		s := New(Config{}, n, hclog.NewNullLogger())
 		s.started = s.started.Add(time.Hour) // the outage itself then closes nothing
@@ -97,7 +97,7 @@ func TestOutageOutlastsItsPatience(t *testing.T) {
 // A null would look like a timeout, which this command does not have.
 func TestBlockedCommandGetsNoReplyOnceItsInputEnds(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	other, blocked := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	blocked.send(t, "BLPOP", "q", "0")
 	other.awaitBlocked(t, 1)

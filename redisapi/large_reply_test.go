@@ -10,14 +10,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/txn"
 )
 
 // dialSmallNode connects to a node that has 3.5 MiB of work memory for one request.
 func dialSmallNode(t *testing.T) *redis.Client {
 	t.Helper()
-	n := newTransactionalWith(t, txn.Config{Memory: work.Fixed(4 << 20)}, command.Cluster{})
+	n := newFakeWith(t, fakenode.Options{Transactions: txn.Config{Memory: work.Fixed(4 << 20)}})
 	return dial(t, start(t, n, Config{}), 2)
 }
 

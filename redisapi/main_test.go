@@ -26,10 +26,7 @@ const patience = 5 * time.Minute
 func start(t testing.TB, n Node, cfg Config) string {
 	t.Helper()
 	s := New(cfg, n, hclog.NewNullLogger())
-	switch f := n.(type) {
-	case *fake:
-		f.deliver = s.Deliver
-	case transactional:
+	if f, ok := n.(*fake); ok {
 		f.deliver = s.Deliver
 	}
 	return serve(t, s)

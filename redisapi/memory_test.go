@@ -14,7 +14,7 @@ import (
 // Client libraries wrap a pipeline in MULTI by default.
 func TestTransactionRepliesAreLimitedOnlyByMemory(t *testing.T) {
 	t.Parallel()
-	c, value := dial(t, start(t, newTransactional(t, 0), Config{}), 2), strings.Repeat("v", 1_000_000)
+	c, value := dial(t, start(t, newFake(t), Config{}), 2), strings.Repeat("v", 1_000_000)
 	for _, keys := range []int{1, 60} {
 		tx := c.TxPipeline()
 		for i := range 60 {
@@ -32,14 +32,14 @@ func TestTransactionRepliesAreLimitedOnlyByMemory(t *testing.T) {
 
 func TestEndlessScriptsAtTheExecutorDelayNobody(t *testing.T) {
 	t.Parallel()
-	n := newTransactional(t, 0)
+	n := newFake(t)
 	addr := start(t, n, Config{})
 	var endless []*raw
 	for range 3 {
 		endless = append(endless, dialRaw(t, "tcp", addr))
 		endless[len(endless)-1].send(t, "EVAL", "redis.call('RPUSH', KEYS[1], 'never') while true do end", "2", "q", "other")
 	}
-	for n.layer.Stats().Background < 3 {
+	for n.Layer.Stats().Background < 3 {
 		time.Sleep(time.Millisecond)
 	}
 	c := dialRaw(t, "tcp", addr)
@@ -67,7 +67,7 @@ func TestEndlessScriptsAtTheExecutorDelayNobody(t *testing.T) {
 func TestSmallRequestsPassWhileRequestMemoryIsFull(t *testing.T) {
 	t.Parallel()
 	memory := budget.New(8 << 20)
-	addr := start(t, newTransactional(t, 0), Config{Memory: memory})
+	addr := start(t, newFake(t), Config{Memory: memory})
 	c, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	other.wantReply(t, "+OK", "SET", "large", strings.Repeat("v", 1<<20))
 	other.wantReply(t, "$1048576", "GET", "large")

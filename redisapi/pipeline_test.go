@@ -1,6 +1,7 @@
 package redisapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -32,11 +33,11 @@ func (r *raw) pipeline(t *testing.T, commands string) string {
 	return strings.Join(replies, " ")
 }
 
-// The node has no executor, so commands that keep their order run in turn.
+// These pipelines are too short for a transaction, so writes that keep their order run in turn.
 func TestOnlyCommandsOfOneKindRunConcurrentlyAndOnlyPerKey(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ commands, perKey, ordered string }{
-		{"GET a;TTL b;MGET c d", "[4]", "[1 1 2]"},
+		{"GET a;TTL b;GET c", "[3]", "[]"}, // The transaction layer reads and validates them together.
 		{"SET a 1;SETEX b 9 1;SET c 1 EX 9", "[3]", "[1 1 1]"},
 		{"DEL a;UNLINK b", "[2]", "[1 1]"},
 		{"INCR a;INCR b;INCR b", "[3]", "[1 2]"},
@@ -113,7 +114,7 @@ func sendAndClose(t *testing.T, commands string) int64 {
 	t.Helper()
 	var ran atomic.Int64
 	f, closed := newFake(t), make(chan struct{})
-	f.fail = func(*kv.Op) error {
+	f.Fail = func(context.Context, *kv.Op) error {
 		<-closed
 		ran.Add(1)
 		return nil
@@ -134,8 +135,8 @@ func TestEachBatchGetsTheFullTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	var previous time.Time
-	f.fail = func(op *kv.Op) error {
-		if f.until.Before(previous.Add(timelimit.Of(requestTimeout))) {
+	f.Fail = func(ctx context.Context, op *kv.Op) error {
+		if until, _ := ctx.Deadline(); until.Before(previous.Add(timelimit.Of(requestTimeout))) {
 			t.Errorf("%s: the timeout started before the previous command ran", op.Verb)
 		}
 		previous = time.Now()
@@ -169,7 +170,7 @@ func TestOversizedPipelineGetsAnErrorPerCommand(t *testing.T) {
 func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	f.fail = func(op *kv.Op) error {
+	f.Fail = func(_ context.Context, op *kv.Op) error {
 		if string(op.Key) == "bad" {
 			panic("in the node")
 		}

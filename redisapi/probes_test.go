@@ -47,7 +47,7 @@ func TestProbesOfDashboardsAreAnswered(t *testing.T) {
 
 func TestLatencyCommandsReportAndResetSlowCommands(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	const slow = "EVAL local\tt=os.clock()\trepeat\tuntil\tos.clock()-t>0.003 0"
 	expectReplies(t, c, [][2]string{
 		{slow, `\$-1~`},
@@ -114,7 +114,7 @@ func TestFunctionsAndDistantBitsAreAsInRedis(t *testing.T) {
 
 func TestRepliesHaveTheFieldsThatClientsRequire(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c := dialRaw(t, "tcp", addr)
 	for field := range strings.FieldsSeq("fd multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll omem tot-mem redir") {
 		expectReplies(t, c, [2]string{"CLIENT INFO", `.* ` + field + `=-?\d+ .*`})

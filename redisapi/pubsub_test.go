@@ -28,7 +28,7 @@ func TestPubSubRepliesAndMessagesMatchRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
 	for _, protocol := range []string{"2", "3"} {
-		addr := start(t, newTransactional(t, 0), Config{})
+		addr := start(t, newFake(t), Config{})
 		theirs := []*raw{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", redisAddr)}
 		ours := []*raw{dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)}
 		for _, c := range slices.Concat(theirs, ours) {

@@ -1,8 +1,10 @@
 package redisapi
 
 import (
+	"context"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -13,7 +15,7 @@ import (
 // faulty returns a node on which the keys down, loading and lost fail.
 func faulty(t *testing.T) *fake {
 	f := newFake(t)
-	f.fail = func(op *kv.Op) error {
+	f.Fail = func(_ context.Context, op *kv.Op) error {
 		return map[string]error{
 			"down": peer.NotSent(peer.ErrUnavailable), "loading": node.ErrNotReady, "lost": peer.ErrUnavailable,
 		}[string(op.Key)]
@@ -35,11 +37,26 @@ func TestErrorsAreRetryableOnlyIfNothingChanged(t *testing.T) {
 		"WATCH down;MULTI;INCR a;EXEC":    "-CLUSTERDOWN +OK +QUEUED -EXECABORT",
 		"SET lost 1;nosuch;EXPIRE lost 9": "-UNCERTAIN -ERR -UNCERTAIN",
 		"SET down 1;GET down":             "-CLUSTERDOWN -CLUSTERDOWN",
-		"DEL down a":                      "-UNCERTAIN",
-		"MSET down 1 lost 1":              "-UNCERTAIN",
+		"DEL down a":                      "-CLUSTERDOWN",
+		"MSET down 1 lost 1":              "-CLUSTERDOWN",
 		"MSET down 1 loading 1":           "-CLUSTERDOWN",
 	} {
 		if got := dialRaw(t, "tcp", start(t, faulty(t), Config{})).pipeline(t, commands); got != want {
+			t.Errorf("%s: %s, want %s", commands, got, want)
+		}
+	}
+}
+
+func TestCommandThatRunsPerKeyIsRetryableOnlyIfNoKeyChanged(t *testing.T) {
+	t.Parallel()
+	for commands, want := range map[string]string{
+		"DEL down a":            "-UNCERTAIN",
+		"MSET down 1 lost 1":    "-UNCERTAIN",
+		"MSET down 1 loading 1": "-CLUSTERDOWN",
+	} {
+		s := New(Config{}, faulty(t), hclog.NewNullLogger())
+		s.service.PerKeyCommands = true
+		if got := dialRaw(t, "tcp", serve(t, s)).pipeline(t, commands); got != want {
 			t.Errorf("%s: %s, want %s", commands, got, want)
 		}
 	}
@@ -68,7 +85,7 @@ func TestDefaultClientRetriesOnlyUnexecutedWrites(t *testing.T) {
 		f, results := newFake(t), make(chan error, 1)
 		results <- failure
 		close(results)
-		f.fail = func(*kv.Op) error { return <-results }
+		f.Fail = func(context.Context, *kv.Op) error { return <-results }
 		if err := dial(t, start(t, f, Config{}), 3).Incr(t.Context(), "n").Err(); (err == nil) != retried {
 			t.Errorf("INCR that first fails with %v: got %v, want a successful retry = %t", failure, err, retried)
 		}

@@ -185,7 +185,7 @@ func TestCollectionsMatchRedis(t *testing.T) {
 		for _, inMulti := range []bool{false, true} {
 			t.Run(fmt.Sprintf("RESP%d,multi=%t", protocol, inMulti), func(t *testing.T) {
 				t.Parallel()
-				c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+				c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 				c.do(t, "HELLO", fmt.Sprint(protocol))
 				compareCollections(t, protocol, protocol == 2, func(args []string) string {
 					if !inMulti {
@@ -233,7 +233,7 @@ func TestHandlersMatchRedisAcrossKeys(t *testing.T) {
 
 func TestHyperLogLogMatchesRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	copyTo := func(to, from *raw) {
 		_, value, _ := strings.Cut(from.do(t, "GET", "k"), "\r\n")
 		to.do(t, "SET", "copy", strings.TrimSuffix(value, "\r\n"))

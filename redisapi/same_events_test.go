@@ -18,25 +18,20 @@ import (
 	"github.com/thunderdb/thunderdb/service"
 	"github.com/thunderdb/thunderdb/service/redis/command"
 	"github.com/thunderdb/thunderdb/service/watch/notify"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/txn"
 )
 
-// notifying is a transactional node with keyspace notifications. It reaps no keys.
+// notifying is a node with keyspace notifications. It reaps no keys.
 type notifying struct {
-	transactional
+	*fake
 	bus *notify.Bus
 }
 
 func startNotifying(t *testing.T, inline int, flags string) (addr string) {
-	f, bus := newFake(t), notify.NewBus(hclog.NewNullLogger())
-	cfg := txn.Config{
-		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{},
-		Functions: f.functions, Inline: collection.Limits{Soft: inline},
-	}
-	command.AddNotifying(&cfg, bus)
-	n := &notifying{transactional: transactional{f, txn.New(cfg)}, bus: bus}
-	f.functions = n.layer.Functions()
-	n.layer.Attach(substrate{f})
+	bus := notify.NewBus(hclog.NewNullLogger())
+	f := newFakeWith(t, fakenode.Options{Transactions: txn.Config{Inline: collection.Limits{Soft: inline}}, Notifications: bus})
+	n := &notifying{fake: f, bus: bus}
 	server := New(Config{NotifyKeyspaceEvents: flags}, n, hclog.NewNullLogger())
 	f.deliver = func(message *kv.Op) int {
 		if notify.HasEvents(message) { // among those of a script
@@ -48,7 +43,6 @@ func startNotifying(t *testing.T, inline int, flags string) (addr string) {
 	bus.Attach(n)
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = n.layer.Run(ctx) })
 	running.Go(func() { _ = bus.Run(ctx) })
 	t.Cleanup(func() {
 		stop()
@@ -58,7 +52,7 @@ func startNotifying(t *testing.T, inline int, flags string) (addr string) {
 }
 
 func (n *notifying) Engines() service.Engines {
-	return service.Engines{Transactions: n.layer, Notifications: n.bus}
+	return service.Engines{Transactions: n.Layer, Notifications: n.bus}
 }
 
 func (n *notifying) PublishTo(_ context.Context, _ string, messages []kv.Op) error {

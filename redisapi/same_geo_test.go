@@ -62,7 +62,7 @@ func TestGeoMatchesRedis(t *testing.T) {
 	for _, protocol := range []uint64{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			t.Parallel()
-			theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+			theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 			for _, c := range []*raw{theirs, ours} {
 				c.do(t, "HELLO", fmt.Sprint(protocol))
 				c.do(t, "SET", "k", "v")

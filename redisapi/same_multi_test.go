@@ -36,7 +36,7 @@ MULTI;EVAL return(1) 0;SCRIPT FLUSH;EVAL return(1) 0;SCRIPT FLUSH what;EXEC;SCRI
 WATCH a;SET a 1;MULTI;EVAL return(2) 0;SCRIPT LOAD return(1);EXEC;SCRIPT EXISTS ONE TWO
 SCRIPT LOAD return(1);WATCH a;SET a 1;MULTI;SCRIPT FLUSH;EXEC;EVALSHA ONE 0`)
 	for _, protocol := range []string{"2", "3"} {
-		theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+		theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 		theirs.do(t, "HELLO", protocol)
 		ours.do(t, "HELLO", protocol)
 		for line := range strings.Lines(lines) {
@@ -50,7 +50,7 @@ SCRIPT LOAD return(1);WATCH a;SET a 1;MULTI;SCRIPT FLUSH;EXEC;EVALSHA ONE 0`)
 
 func TestRandomTransactionsOnWholeDatabasesMatchRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 8), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFakeWithPages(t, 8), Config{}))
 	draw := rand.New(rand.NewPCG(*drawSeed, 0))
 	choices := strings.Split("SET %s 1;INCR %s;GET %s;DEL %s;RPUSH %s element;RENAME %s a;MOVE %s 1;KEYS %s*;SCAN 0 COUNT 1000 MATCH %s;"+
 		"DBSIZE;DBSIZE;SELECT 0;SELECT 1;FLUSHDB;FLUSHALL", ";")

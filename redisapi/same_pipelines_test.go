@@ -11,7 +11,7 @@ func TestRunsOfOneCommandMatchRedis(t *testing.T) {
 	t.Parallel()
 	const runLength = 12
 	theirs := dialRaw(t, "tcp", redisServer(t))
-	ours := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	ours := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	draw := rand.New(rand.NewPCG(*drawSeed, 3))
 	runs := map[string][][]string{}
 	for range draws(8_000) {

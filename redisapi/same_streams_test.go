@@ -163,7 +163,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 	for _, protocol := range []string{"2", "3"} {
 		t.Run("server,RESP"+protocol, func(t *testing.T) {
 			t.Parallel()
-			c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+			c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 			c.do(t, "HELLO", protocol)
 			compareStreams(t, protocol, []string{"x"}, func(args ...string) string { return c.do(t, args...) })
 		})
@@ -195,7 +195,7 @@ func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 
 func TestStreamsInScriptsAndIntrospectionMatchRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for line := range strings.Lines(`XADD x 1 f v
 		EVAL return(redis.call('XREAD','STREAMS',KEYS[1],0)) 1 x
 		EVAL redis.setresp(3);return(redis.call('XREAD','STREAMS',KEYS[1],0).map[KEYS[1]]) 1 x

@@ -118,7 +118,7 @@ func alike(got, want, command string, lag time.Duration) bool {
 func TestRepliesToRandomCommandsMatchRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
 	var lag time.Duration
@@ -160,7 +160,7 @@ func TestRepliesToRandomCommandsMatchRedis(t *testing.T) {
 func TestWatchDetectsTheSameChangesAsRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
 	watchers := []*raw{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)}

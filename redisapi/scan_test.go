@@ -14,7 +14,7 @@ import (
 
 func TestScanReturnsEachMatchingKeyOnceForAnyPageSize(t *testing.T) {
 	t.Parallel()
-	f := newTransactional(t, 0)
+	f := newFake(t)
 	c := dial(t, start(t, f, Config{}), 3)
 	var all, some []string
 	for i := range 2000 {

@@ -20,12 +20,13 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/service"
 	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/txn"
 )
 
 // hookedListing is a node whose scripts get their pages through a hook.
 type hookedListing struct {
-	transactional
+	*fake
 	server *Server
 	hook   func(context.Context, *node.Page) error
 	pages  atomic.Int64
@@ -35,8 +36,8 @@ func withHookedListing(t *testing.T, test func(*testing.T, *hookedListing)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := new(hookedListing)
-		n.transactional = newTransactionalWith(t, txn.Config{Memory: work.Fixed(16 << 20)}, command.Cluster{Keys: n})
-		n.server = New(Config{}, n.transactional, hclog.NewNullLogger())
+		n.fake = newFakeWith(t, fakenode.Options{Transactions: txn.Config{Memory: work.Fixed(16 << 20)}, Cluster: command.Cluster{Keys: n}})
+		n.server = New(Config{}, n.fake, hclog.NewNullLogger())
 		test(t, n)
 	})
 }
@@ -45,7 +46,7 @@ func (n *hookedListing) Atomic(build node.PageBuilder) node.PageSource { return 
 
 func (n *hookedListing) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	n.pages.Add(1)
-	page, err := n.transactional.List(ctx, req)
+	page, err := n.fake.List(ctx, req)
 	if err == nil {
 		err = n.hook(ctx, &page)
 	}

@@ -29,7 +29,7 @@ const show = `local function show(...) local t = {} for i = 1, select('#', ...) 
 
 func TestScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "tcp", redisServer(t))
+	ours, theirs := dialRaw(t, "tcp", start(t, newFake(t), Config{})), dialRaw(t, "tcp", redisServer(t))
 	cases, err := os.ReadFile("testdata/scripts.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func expandLua(r *rand.Rand, text string, depth int) string {
 
 func TestRandomScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "tcp", redisServer(t))
+	ours, theirs := dialRaw(t, "tcp", start(t, newFake(t), Config{})), dialRaw(t, "tcp", redisServer(t))
 	r := rand.New(rand.NewPCG(*drawSeed, 0))
 	const program = `local out, later, t, u = {}, {}, {}, 5 local function id(...) return ... end local function log(...) out[#out + 1] = show(...) end
 		local function main(a, b, c, ...) S S S log(a, b, c, u, t.x, t[1], t[7]) end
@@ -115,7 +115,7 @@ func series(text, separator string, n int) string {
 
 func TestUnusualLuaMatchesRedis(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "tcp", redisServer(t))
+	ours, theirs := dialRaw(t, "tcp", start(t, newFake(t), Config{})), dialRaw(t, "tcp", redisServer(t))
 	for _, source := range []string{
 		`local goto = {goto = 1} function goto:goto() return 'goto' end return {goto:goto(), (next(goto)), "\"goto", [[goto]]} -- goto '`,
 		`local t = {} function t.goto(goto) for goto = goto, 3 do return goto end end return t['goto'](2)`,

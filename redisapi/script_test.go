@@ -32,7 +32,7 @@ func onBothRoutes(t *testing.T, test func(t *testing.T, prefix string)) {
 
 func TestScriptUsesAnyKeys(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
-		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+		c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 		incr := prefix + "local n = redis.call('incr', 'b') "
 		c.wantReply(t, ":1 ", "EVAL", incr+"return n", "0")
 		c.wantReply(t, ":2 ", "EVAL", incr+"return n", "3", "a", "b", "c")
@@ -103,11 +103,11 @@ func TestScriptPublishesOnceAfterCommit(t *testing.T) {
 		c, subscriber := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 		subscriber.do(t, "SUBSCRIBE", "c")
 		source := "redis.call('publish', 'c', ARGV[1]) " + prefix + "redis.call('incr', 'k') redis.call('get', ARGV[2])"
-		c.do(t, "EVAL", source, "0", "aborted", "other")
-		for _, message := range []string{"first", "second"} {
-			c.do(t, "EVAL", source, "0", message, "k")
-			if got := subscriber.reply(t); !strings.Contains(got, message) {
-				t.Errorf("got %q, want %s", got, message)
+		// A second key aborts the first attempt, and the executor runs the script again.
+		for _, run := range []struct{ message, key string }{{"repeated", "other"}, {"first", "k"}, {"second", "k"}} {
+			c.do(t, "EVAL", source, "0", run.message, run.key)
+			if got := subscriber.reply(t); !strings.Contains(got, run.message) {
+				t.Errorf("got %q, want %s", got, run.message)
 			}
 		}
 	})
@@ -115,7 +115,7 @@ func TestScriptPublishesOnceAfterCommit(t *testing.T) {
 
 func TestScriptsRunInsideMultiAndRespectWatch(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
-		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+		c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 		transaction := func(key, want string) {
 			t.Helper()
 			c.do(t, "MULTI")
@@ -184,9 +184,15 @@ func TestScriptsAreSharedAndBounded(t *testing.T) {
 	cluster := newFake(t)
 	one, two := dialRaw(t, "tcp", start(t, cluster, Config{})), dialRaw(t, "tcp", start(t, cluster, Config{}))
 	stored := func() int {
-		cluster.mu.Lock()
-		defer cluster.mu.Unlock()
-		return len(cluster.entries)
+		cluster.Mu.Lock()
+		defer cluster.Mu.Unlock()
+		live := 0
+		for _, e := range cluster.Internal {
+			if !e.Deleted {
+				live++
+			}
+		}
+		return live
 	}
 	loaded := strings.Fields(one.do(t, "SCRIPT", "LOAD", "return 'loaded'"))[1]
 	for i := range 1000 {

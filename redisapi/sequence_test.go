@@ -34,7 +34,7 @@ func randomPipeline(dice *rand.Rand, length int) (lines []string) {
 func TestPipelinedJobsMatchRedis(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
-		n := newTransactional(t, 0)
+		n := newFake(t)
 		conns := [...]*raw{dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, n, Config{}))}
 		lines := randomPipeline(rand.New(rand.NewPCG(1, uint64(protocol[0]))), 1500)
 		for _, c := range conns {
@@ -48,7 +48,7 @@ func TestPipelinedJobsMatchRedis(t *testing.T) {
 				t.Fatalf("RESP%s, after %q: %s: got %q, want %q", protocol, lines[max(0, i-4):i], line, got, want)
 			}
 		}
-		if stats := n.layer.Stats(); stats.Requests < 4*stats.Commits {
+		if stats := n.Layer.Stats(); stats.Requests < 4*stats.Commits {
 			t.Errorf("%d transactions took %d commits", stats.Requests, stats.Commits)
 		}
 	}
@@ -56,7 +56,7 @@ func TestPipelinedJobsMatchRedis(t *testing.T) {
 
 func TestPipelinedJobsKeepTheOrderOfMessagesAndErrors(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	c, subscriber := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	subscriber.do(t, "SUBSCRIBE", "c")
 	const script = `EVAL "redis.call('publish', 'c', redis.call('incr', KEYS[1]))" 2 a b` + "\r\n"

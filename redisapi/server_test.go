@@ -26,6 +26,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/test/testkit/testenv"
 )
 
@@ -34,10 +35,10 @@ const testToken = "0123456789abcdef"
 func TestGoRedisClientWorksOverRESP2AndRESP3(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
-		ctx, f := t.Context(), newFake(t)
+		ctx := t.Context()
 		began := time.Now()
-		f.now = func() time.Time { return began } // so that TTLs are exact
-		c := dial(t, start(t, f, Config{Now: f.now}), protocol)
+		now := func() time.Time { return began } // so that TTLs are exact
+		c := dial(t, start(t, newFakeWith(t, fakenode.Options{Now: now}), Config{Now: now}), protocol)
 		for _, step := range []struct {
 			cmd  redis.Cmder
 			want string
@@ -91,8 +92,8 @@ func TestPipelinesRunInBatchesAndReplyInOrder(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("replies: %q, want %q", got, want)
 	}
-	if !slices.Equal(f.batches, []int{2, 2, 2, 3, 1}) {
-		t.Errorf("the pipeline reached the node in batches of %v, want [2 2 2 3 1]", f.batches)
+	if !slices.Equal(f.batches, []int{2, 2, 1}) { // MGET and DEL go to the transaction layer.
+		t.Errorf("the pipeline reached the node in batches of %v, want [2 2 1]", f.batches)
 	}
 }
 
@@ -276,18 +277,14 @@ func TestNodeErrorsMapToRedisErrorCodes(t *testing.T) {
 		{errors.New("odd"), "ERR", "UNCERTAIN"},
 		{fmt.Errorf("%w: %w", peer.ErrUnavailable, kv.ErrNotFound), "CLUSTERDOWN", "UNCERTAIN"},
 	} {
-		f.mu.Lock()
-		f.fail = func(*kv.Op) error { return test.err }
-		f.mu.Unlock()
+		f.failWith(func(context.Context, *kv.Op) error { return test.err })
 		for command, want := range map[string]string{"GET": test.read, "INCR": test.written, "DEL": test.written} {
 			if got := c.do(t, command, "k"); !strings.HasPrefix(got, "-"+want+" ") {
 				t.Errorf("%s when the node fails with %v: got %q, want %s", command, test.err, got, want)
 			}
 		}
 	}
-	f.mu.Lock()
-	f.fail = nil
-	f.mu.Unlock()
+	f.failWith(nil)
 	for _, args := range [][]string{{"SET", "k", strings.Repeat("x", 101)}, {"GET", ""}, {"GET", strings.Repeat("k", command.MaxKey+1)}} {
 		if got := c.do(t, args...); got[0] != '-' {
 			t.Errorf("%.20q: got %q, want an error", args, got)
@@ -306,7 +303,7 @@ func TestShutdownAnswersTheRunningCommandAndClosesConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	f.fail = func(*kv.Op) error { stop(); return nil } // Shut down while the command runs.
+	f.Fail = func(context.Context, *kv.Op) error { stop(); return nil } // Shut down while the command runs.
 	served := make(chan error, 1)
 	go func() { served <- New(Config{}, f, hclog.NewNullLogger()).Serve(ctx, l) }()
 	idle, busy := dialRaw(t, "tcp", l.Addr().String()), dialRaw(t, "tcp", l.Addr().String())

@@ -69,7 +69,7 @@ func TestHTTPOrTLSInputClosesTheConnectionAndRunsNothing(t *testing.T) {
 			t.Errorf("after %q the connection stayed open, want it closed", request)
 		}
 	}
-	if len(f.entries) > 0 {
+	if len(f.Entries) > 0 {
 		t.Error("a SET after HTTP or TLS input was run, want nothing stored")
 	}
 }
@@ -85,7 +85,10 @@ func TestPingAndInfoReportThatTheNodeIsNotReady(t *testing.T) {
 		{errors.New("why"), nil, "-LOADING Redis is loading the dataset in memory", "loading:1"},
 		{nil, errors.New("why"), "-CLUSTERDOWN why", "loading:0"},
 	} {
-		c := dialRaw(t, "tcp", start(t, &fake{serves: test.serves, reaches: test.reaches}, Config{}))
+		f := newFake(t)
+		f.serves = test.serves
+		f.reaches = test.reaches
+		c := dialRaw(t, "tcp", start(t, f, Config{}))
 		if got := c.do(t, "PING"); got != test.pong+"\r\n" {
 			t.Errorf("PING: %q, want %s", got, test.pong)
 		}

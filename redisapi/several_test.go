@@ -1,6 +1,7 @@
 package redisapi
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 func TestRenameNeitherLosesNorDuplicatesConcurrentIncrements(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	const clients, rounds = 3, 200
 	var adding, moving sync.WaitGroup
 	done := make(chan struct{})
@@ -70,7 +71,7 @@ func TestRenameNeitherLosesNorDuplicatesConcurrentIncrements(t *testing.T) {
 
 func TestBitOpInPlaceKeepsBitsThatAreSetConcurrently(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{})
+	addr := start(t, newFake(t), Config{})
 	const bits = 400
 	c, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	var setting sync.WaitGroup
@@ -90,17 +91,15 @@ func TestBitOpInPlaceKeepsBitsThatAreSetConcurrently(t *testing.T) {
 
 func TestWriteOfSeveralKeysChangesNoneIfOneIsUnavailable(t *testing.T) {
 	t.Parallel()
-	n := newTransactional(t, 0)
+	n := newFake(t)
 	c := dialRaw(t, "tcp", start(t, n, Config{}))
 	c.do(t, "SET", "a", "1")
-	n.mu.Lock()
-	n.fail = func(op *kv.Op) error {
+	n.failWith(func(_ context.Context, op *kv.Op) error {
 		if string(op.Key) == "down" {
 			return peer.NotSent(peer.ErrUnavailable)
 		}
 		return nil
-	}
-	n.mu.Unlock()
+	})
 	for commands, want := range map[string]string{
 		"RENAME a down":              "-CLUSTERDOWN",
 		"COPY a down":                "-CLUSTERDOWN",

@@ -14,7 +14,7 @@ import (
 
 func TestTrackingOptionsAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	redisAddr, addr := redisServer(t), start(t, newTransactional(t, 0), Config{})
+	redisAddr, addr := redisServer(t), start(t, newFake(t), Config{})
 	for _, session := range []string{
 		"GETREDIR;CACHING YES;TRACKING maybe;TRACKING ON what;TRACKING ON PREFIX;TRACKING ON PREFIX a;TRACKING OFF",
 		"TRACKING ON REDIRECT x;TRACKING ON REDIRECT 0;TRACKING ON OPTIN OPTOUT;TRACKING ON BCAST OPTIN",

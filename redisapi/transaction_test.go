@@ -92,7 +92,7 @@ func TestMultiOrWatchInsideMultiAbortsTheTransaction(t *testing.T) {
 
 func TestTransactionWithoutKeysAbortsIfAWatchedKeyChanges(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for _, step := range []struct{ change, want string }{{"GET b", "*1\r\n+PONG\r\n"}, {"SET b 1", "*-1\r\n"}, {"EXPIRE b 100", "*-1\r\n"}} {
 		for _, command := range []string{"WATCH a b c", step.change, "MULTI", "PING"} {
 			c.do(t, strings.Fields(command)...)
@@ -120,7 +120,7 @@ func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
 		{1 << 30, 61, 1 << 20, 20, "its arguments exceed the limit of 60 MiB"},
 		{64 << 20, 20, 1 << 20, 20, "the transaction exceeds the size limit of 16 MiB"},
 	} {
-		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Memory: budget.New(test.memory)}))
+		c := dialRaw(t, "tcp", start(t, newFake(t), Config{Memory: budget.New(test.memory)}))
 		c.do(t, "MULTI")
 		for i := range test.count {
 			c.send(t, "SET", strconv.Itoa(i%test.keys), strings.Repeat("v", test.size))

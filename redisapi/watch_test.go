@@ -14,7 +14,7 @@ func TestWatchDetectsWritesToAMissingKey(t *testing.T) {
 		{"PING", "MULTI;SET k 1;DEL k;EXEC", "*-1"},
 	} {
 		for _, queued := range []string{"SET k 2", "PING"} {
-			addr := start(t, newTransactional(t, 0), Config{})
+			addr := start(t, newFake(t), Config{})
 			c := dialRaw(t, "tcp", addr)
 			c.pipeline(t, test.before+";WATCH k")
 			dialRaw(t, "tcp", addr).pipeline(t, test.meanwhile)

@@ -90,21 +90,9 @@ func (u unavailable) Load(context.Context, func(node.Failure)) httpapi.Load { re
 // CheckFeature fails because the cluster's feature level is unknown. Clients must not be told that it is too low.
 func (u unavailable) CheckFeature(feature.Level, string) error { return u.err }
 
-// Engines has a transaction layer that is not ready. Without one, clients would be told that the cluster
-// does not support transactions, and would not try another node.
 func (u unavailable) Engines() service.Engines {
-	layer := txn.New(txn.Config{})
-	layer.Attach(noSubstrate{err: u.err})
-	return service.Engines{Transactions: layer}
+	return service.Engines{Transactions: txn.Unavailable(u.err)}
 }
-
-// noSubstrate is never enabled, so a layer that does not run calls none of its other methods.
-type noSubstrate struct {
-	txn.NoNode
-	err error
-}
-
-func (s noSubstrate) Enabled() error { return s.err }
 
 // noLoad is a bulk load that refuses every record.
 type noLoad struct{ err error }

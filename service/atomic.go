@@ -43,7 +43,7 @@ func (s *Session) needsAllKeys(cmd *command.Command, args [][]byte) bool {
 	if cmd.Access == command.Read {
 		need = s.Needs.Read
 	}
-	if s.PerKeyCommands || need != 0 || s.Transactions == nil {
+	if s.PerKeyCommands || need != 0 {
 		return false
 	}
 	return keys <= maxLossyKeys || !s.Transactions.Lossy()

@@ -8,12 +8,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/test/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/txn"
 )
 
 func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
 	t.Parallel()
-	n := withExecutor{newFakeNode()}
+	n := newFakeNode(t)
 	usual := open(t, n)
 	cache := open(t, n)
 	cache.PerKeyCommands = true
@@ -37,9 +38,7 @@ func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
 
 func TestOnlyLargeCommandsRunPerKeyOnALossyStore(t *testing.T) {
 	t.Parallel()
-	s := open(t, withExecutor{newFakeNode()})
-	s.Transactions = txn.New(txn.Config{Lossy: true})
-	s.Transactions.Attach(enabled{})
+	s := open(t, &fakeNode{Node: fakenode.Start(t, fakenode.Options{Transactions: txn.Config{Lossy: true}})})
 	for keys, want := range map[int]Route{maxLossyKeys: AllKeys, maxLossyKeys + 1: PerKey} {
 		call := callOf("MGET" + strings.Repeat(" k", keys))
 		if got := s.Route(&Job{Data: call.Data, Args: call.Args}); got != want {

@@ -14,11 +14,13 @@ import (
 
 // slowReads is stores that take 0.2 ms to read a key. They fail a call that outlasts its deadline.
 type slowReads struct {
-	enabled
+	txn.NoNode
 	// changed is a key that has another version in each read.
 	changed string
 	reads   uint64
 }
+
+func (*slowReads) Enabled() error { return nil }
 
 func (s *slowReads) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	time.Sleep(time.Duration(len(ops)) * 200 * time.Microsecond)
@@ -45,7 +47,7 @@ func TestReadOfManyKeysIsValidatedWholeOnASlowMachine(t *testing.T) {
 	}
 	for changed, want := range map[string]bool{"none": true, "k0": false, fmt.Sprint("k", keys-1): false} {
 		synctest.Test(t, func(t *testing.T) {
-			s := open(t, withExecutor{newFakeNode()})
+			s := open(t, newFakeNode(t))
 			s.Transactions = txn.New(txn.Config{})
 			s.Transactions.Attach(&slowReads{changed: changed})
 			r := s.StartAtomic(ops, []int{keys})

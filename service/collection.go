@@ -41,9 +41,6 @@ func ParseType(name string) (collection.Type, error) {
 
 // DocumentLimit returns the limit for a collection's JSON, given that for inline collections.
 func (s *Service) DocumentLimit(inline int) int {
-	if s.Transactions == nil {
-		return inline
-	}
 	limit := max(2*inline, largeDocument) // a field and its value may each be as large as a value
 	if s.Sizes.Automatic != nil {
 		// The node's memory was only checked for one value, whose every byte may be a 6-byte escape.
@@ -56,13 +53,12 @@ func (s *Service) DocumentLimit(inline int) int {
 // ParseCollection returns the stored form of a collection's JSON, or reports that it is large and needs an
 // import into pages. reserve takes memory, and releases it if called with a negative number.
 func (s *Service) ParseCollection(t collection.Type, doc []byte, reserve func(bytes int) error) (value []byte, large bool, err error) {
-	hasPages := s.Transactions != nil
-	if hasPages && len(doc) > min(s.Value, inlineDocument) {
+	if len(doc) > min(s.Value, inlineDocument) {
 		return nil, true, s.Transactions.Enabled()
 	}
 	value, err = s.parseInline(t, doc, reserve)
 	large = errors.Is(err, client.ErrTooLarge) || err == nil && s.Transactions.Outgrown(&kv.Entry{Value: value, ContentType: t.ContentType()})
-	if hasPages && large {
+	if large {
 		return nil, true, s.Transactions.Enabled()
 	}
 	return value, false, err

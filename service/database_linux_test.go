@@ -27,7 +27,7 @@ func TestSizeAnswersAHalfClosedConnection(t *testing.T) {
 	defer conn.Close()
 
 	const pages = 100
-	s := open(t, newUncounted(pages))
+	s := open(t, newUncounted(t, pages))
 	s.room.Conn = conn.(*httpconn.Conn)
 	if size, err := s.Size(); err != nil || size != pages*PageKeys {
 		t.Errorf("with a client: got %d, %v", size, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // This file serves operations on the keys of database 0, as HTTP and the embedded client know them. A
@@ -53,7 +54,7 @@ func (s *Session) do(op *kv.Op) *node.Reply {
 	ops := s.fetch.op[:]
 	ops[0] = *op
 	ops[0].Key = s.DB.Key(op.Key)
-	s.Transactions.Inline(&ops[0])
+	txn.Inline(&ops[0])
 	replies, _ := s.perform(ops, 0)
 	return &replies[0]
 }
@@ -70,7 +71,7 @@ func (s *Session) DoAll(ops []kv.Op, visit func(*kv.Op, *node.Reply)) error {
 		if err := s.Check(s.Grant, &ops[i]); err != nil {
 			return fmt.Errorf("element %d: %w", i, err)
 		}
-		s.Transactions.Inline(&ops[i])
+		txn.Inline(&ops[i])
 	}
 	s.fetch.separate = true
 	defer func() { s.fetch.separate = false }()

@@ -47,13 +47,13 @@ func TestWriteIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				n := newFakeNode()
+				n := newFakeNode(t)
 				s := openAfterWait(t, n, test.wait)
 				err := s.Do(&kv.Op{Verb: test.verb, Entry: kv.Entry{Key: []byte("k")}}).Err
 				if !errors.Is(err, test.want) {
 					t.Errorf("got %v, want %v", err, test.want)
 				}
-				if _, stored := n.entries["k"]; stored != (test.want == nil) {
+				if _, stored := n.Entries["k"]; stored != (test.want == nil) {
 					t.Errorf("stored: %v", stored)
 				}
 			})
@@ -64,7 +64,7 @@ func TestWriteIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 func TestTransactionIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := openAfterWait(t, newFakeNode(), 600*time.Millisecond)
+		s := openAfterWait(t, newFakeNode(t), 600*time.Millisecond)
 		rename := callOf("RENAME a b")
 		_, err := s.Run(Executor, &Job{Data: rename.Data, Args: rename.Args}, nil)
 		if err == nil || !strings.HasPrefix(err.Error(), "OOM ") || s.Unrepeatable {

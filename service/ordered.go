@@ -50,7 +50,7 @@ type OrderedResults struct {
 // StartOrdered returns the results of planned commands that have one operation each, and that either all read or all
 // write. It performs none yet.
 func (s *Session) StartOrdered(ops []kv.Op) *OrderedResults {
-	enabled := s.Transactions != nil && s.Transactions.Enabled() == nil
+	enabled := s.Transactions.Enabled() == nil
 	return &OrderedResults{
 		s:         s,
 		ops:       ops,

@@ -45,7 +45,7 @@ func TestKeysOfOneSlotAreWrittenInOrderAndNeverTogether(t *testing.T) {
 			slot := keyhash.Slot(keys[i])
 			waiting[slot] = append(waiting[slot], keys[i])
 		}
-		n := &roundsNode{fakeNode: newFakeNode()}
+		n := &roundsNode{fakeNode: newFakeNode(t)}
 		s := open(t, n)
 		s.Order = WithinSlot
 		results := s.StartOrdered(putsOf(0, strings.Join(keys, " ")))
@@ -72,7 +72,7 @@ func TestKeysOfOneSlotAreWrittenInOrderAndNeverTogether(t *testing.T) {
 
 func TestKeysOfDifferentSlotsShareOneRound(t *testing.T) {
 	t.Parallel()
-	n := &roundsNode{fakeNode: newFakeNode()}
+	n := &roundsNode{fakeNode: newFakeNode(t)}
 	s := open(t, n)
 	s.Order = WithinSlot
 	ops := putsOf(0, "a b c d e f a b")

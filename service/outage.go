@@ -67,7 +67,7 @@ func (o *outage) probe(s *Session, ops []kv.Op) {
 		}
 	}
 	s.fetch.quiet = true
-	s.fetch.stored = ops[0].Verb == kv.Put && s.Transactions != nil // A plain write replaces a claim, so it needs no executor.
+	s.fetch.stored = ops[0].Verb == kv.Put // A plain write replaces a claim, so it needs no executor.
 	defer func() {
 		s.fetch.quiet = false
 		s.fetch.stored = false

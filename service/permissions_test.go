@@ -69,8 +69,8 @@ func TestRequestsWithoutNamedKeysCheckPermissions(t *testing.T) {
 		{"SCRIPT SHOW", "reader full", func(s *Session) error { return runScriptCommand(s, "show", emptyScriptSHA) }},
 	} {
 		for _, grant := range grants {
-			n := newFakeNode()
-			n.entries["app/k"] = kv.Entry{}
+			n := newFakeNode(t)
+			n.Entries["app/k"] = kv.Entry{}
 			s := open(t, countedNode{n})
 			if err := runScriptCommand(s, "load", "return"); err != nil {
 				t.Fatal(err)
@@ -100,14 +100,14 @@ func TestScriptThatAReaderLoadsCountsAsEvaluated(t *testing.T) {
 		auth.Read:              scriptstore.Evaluated,
 		auth.Read | auth.Write: scriptstore.Loaded,
 	} {
-		n := newFakeNode()
+		n := newFakeNode(t)
 		s := open(t, n)
 		s.Grant = &auth.Grant{Permissions: permissions}
 		if err := runScriptCommand(s, "load", "return"); err != nil {
 			t.Fatal(err)
 		}
 		want := string(class) + emptyScriptSHA
-		if got := n.entries[string(index)].Value; string(got) != want {
+		if got := n.Internal[string(index)].Value; string(got) != want {
 			t.Errorf("with the permissions %v, the index is %q, want %q", permissions.Names(), got, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestScriptThatAReaderLoadsCountsAsEvaluated(t *testing.T) {
 func TestWatchAsksForPriorityOnlyWithTheWritePermission(t *testing.T) {
 	t.Parallel()
 	for permissions, want := range map[auth.Permission]bool{auth.Read: false, auth.Read | auth.Write: true} {
-		s := open(t, newFakeNode())
+		s := open(t, newFakeNode(t))
 		s.Grant = &auth.Grant{Permissions: permissions}
 		starved := watchRetries{keys: []string{"a", "b"}, attempts: priorityAttempts, journaled: true}
 		starved.begin(s, arguments("a", "b"))

@@ -24,8 +24,8 @@ type uncounted struct {
 	counted          atomic.Bool
 }
 
-func newUncounted(pages int64) *uncounted {
-	n := &uncounted{fakeNode: newFakeNode(), page: make([]node.Listed, PageKeys)}
+func newUncounted(t *testing.T, pages int64) *uncounted {
+	n := &uncounted{fakeNode: newFakeNode(t), page: make([]node.Listed, PageKeys)}
 	n.pages.Store(pages)
 	return n
 }
@@ -53,7 +53,7 @@ func TestClientsThatHaveHungUpShareListings(t *testing.T) {
 	t.Parallel()
 	for countsArrive, wantListings := range map[bool]int64{false: 2, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			n := newUncounted(1000)
+			n := newUncounted(t, 1000)
 			n.pageTime = time.Millisecond
 			service := newService(n, budget.New(1<<30))
 			var clients sync.WaitGroup

@@ -51,7 +51,7 @@ func TestLaterReadsOfAKeyAreRepeatedAfterAPostponedOne(t *testing.T) {
 		for _, key := range arguments("k", "other", "k", "other", "k") {
 			reads = append(reads, opkind.NewRead(key, true))
 		}
-		results := open(t, risingNode{newFakeNode(), test.failing, test.err}).Start(reads)
+		results := open(t, risingNode{newFakeNode(t), test.failing, test.err}).Start(reads)
 		var got []string
 		for range reads {
 			_, replies := results.Next(1)

@@ -98,7 +98,7 @@ func (s *Session) Route(j *Job) Route {
 	}
 	if r := j.script; r != nil {
 		switch {
-		case r.needsExecutor, r.guesses >= maxKeyGuesses, r.declaresSeveral && s.Transactions != nil:
+		case r.needsExecutor, r.guesses >= maxKeyGuesses, r.declaresSeveral:
 			return Executor
 		case r.job.Key != nil && r.mayWrite && !r.slow:
 			return QuickScript

@@ -7,11 +7,12 @@ import (
 
 	"github.com/thunderdb/thunderdb/service/redis/command"
 	"github.com/thunderdb/thunderdb/service/redis/script"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 func TestRouteOfCommands(t *testing.T) {
 	t.Parallel()
-	s := open(t, withExecutor{newFakeNode()})
+	s := open(t, newFakeNode(t))
 	for _, test := range []struct {
 		line     string
 		mayBlock bool
@@ -60,7 +61,7 @@ func TestRouteOfMulti(t *testing.T) {
 		for line := range strings.SplitSeq(test.lines, ";") {
 			job.Multi = append(job.Multi, callOf(line))
 		}
-		s := open(t, withExecutor{newFakeNode()})
+		s := open(t, newFakeNode(t))
 		if err := s.Watched.Add(arguments(strings.Fields(test.watch)...)); err != nil {
 			t.Fatal(err)
 		}
@@ -71,8 +72,9 @@ func TestRouteOfMulti(t *testing.T) {
 }
 
 // roomy is a cluster with free space.
-type roomy struct{ enabled }
+type roomy struct{ txn.NoNode }
 
+func (roomy) Enabled() error            { return nil }
 func (roomy) Room() (free, total int64) { return 1 << 40, 1 << 40 }
 
 func TestRouteOfPipelines(t *testing.T) {
@@ -96,7 +98,8 @@ func TestRouteOfPipelines(t *testing.T) {
 		{"no order across keys", "SET a 1;INCR b;SADD c 1;DEL d", WithinKey, Separate},
 		{"two transactions", "RENAME a b;RENAME b a", WithinKey, Sequence},
 	} {
-		s := open(t, withExecutor{newFakeNode()})
+		s := open(t, newFakeNode(t))
+		s.Transactions = txn.New(txn.Config{})
 		s.Transactions.Attach(roomy{})
 		s.Order = test.order
 		var job Job
@@ -109,14 +112,12 @@ func TestRouteOfPipelines(t *testing.T) {
 	}
 }
 
-// The node has no executor, so a script that is routed there fails.
 func TestScriptIsRoutedAgainAfterEachAttempt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, routeScripts) // time stands still, so only instructions count against a budget
 }
 
 func routeScripts(t *testing.T) {
-	const needsExecutor = "feature not enabled"
 	for _, test := range []struct{ command, source, keys, operations, want string }{
 		{"EVAL", "return redis.call('incr', 'a')", "1 a", "redis script", "1"},
 		{"EVAL", "return redis.call('incr', 'b')", "1 a", "redis script,redis script", "1"},
@@ -124,9 +125,9 @@ func routeScripts(t *testing.T) {
 		{"EVAL", "return 1", "0", "", "1"},
 		{"EVAL_RO", "return redis.call('exists', 'a')", "1 a", "get", "0"},
 		{"EVAL", "for i = 1, 6e4 do end return redis.call('incr', 'a')", "1 a", "redis script,get,get,redis script commit", "1"},
-		{"EVAL", "redis.call('incr', 'a') return redis.call('incr', 'b')", "1 a", "redis script", needsExecutor},
+		{"EVAL", "redis.call('incr', 'a') return redis.call('incr', 'b')", "1 a", "redis script", "1"}, // The executor runs it.,
 	} {
-		n := newFakeNode()
+		n := newFakeNode(t)
 		s := open(t, n)
 		reply, _, err := s.Command(nil, arguments(append([]string{test.command, test.source}, strings.Fields(test.keys)...)...))
 		if err != nil {
@@ -140,7 +141,7 @@ func routeScripts(t *testing.T) {
 
 func TestScriptThatDeclaresSeveralKeysGoesToTheExecutor(t *testing.T) {
 	t.Parallel()
-	s := open(t, withExecutor{newFakeNode()})
+	s := open(t, newFakeNode(t))
 	for keys, want := range map[string]Route{"0": LocalScript, "1 a": QuickScript, "2 a a": QuickScript, "2 a b": Executor} {
 		step := command.Step{Kind: command.StepScript, Args: arguments(append([]string{"return 1"}, strings.Fields(keys)...)...)}
 		if got := s.Route(&Job{script: s.Scripting.newRun(step, new(script.Program))}); got != want {

@@ -22,9 +22,6 @@ const (
 
 // worthSequence reports whether the parts of a pipeline should run as a sequence.
 func (s *Session) worthSequence(parts []Part) bool {
-	if s.Transactions == nil {
-		return false
-	}
 	cost := s.separateCost(parts)
 	// The turns of a single batch become a transaction without a sequence. On a single node, a sequence would save no round
 	// trip and little CPU time, but would delay other transactions.

@@ -70,7 +70,7 @@ type Node interface {
 	CheckFeature(level feature.Level, what string) error
 }
 
-// Engines are what runs on top of a node. Any of them may be nil.
+// Engines are what runs on top of a node. All but Transactions may be nil.
 type Engines struct {
 	Transactions  *txn.Layer
 	Watches       *watch.Hub
@@ -153,9 +153,7 @@ func New(cfg Config, n Node) *Service {
 	if s.Sizes == nil {
 		s.Sizes = &Sizes{Logger: cfg.Logger}
 	}
-	if s.pool = s.Transactions.Memory(); s.pool == nil {
-		s.pool = work.Fixed(512 << 20)
-	}
+	s.pool = s.Transactions.Memory()
 	if s.Ledger == nil {
 		s.Ledger = clientmem.NewLedger(s.pool)
 	}

@@ -21,7 +21,7 @@ func reads(n *fakeNode, count, size int) (ops []kv.Op) {
 	value := make([]byte, size)
 	for i := range count {
 		key := strconv.Itoa(i)
-		n.entries[key], ops = kv.Entry{Value: value}, append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}})
+		n.Entries[key], ops = kv.Entry{Value: value}, append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}})
 	}
 	return ops
 }
@@ -29,7 +29,7 @@ func reads(n *fakeNode, count, size int) (ops []kv.Op) {
 func TestDoAllReadsInPartsThatFitIntoMemory(t *testing.T) {
 	t.Parallel()
 	const memory, size = 8 << 20, 100 << 10
-	n, all, room := newFakeNode(), budget.New(memory), new(clientmem.Room)
+	n, all, room := newFakeNode(t), budget.New(memory), new(clientmem.Room)
 	s := newService(n, all).Open(t.Context(), room, auth.Cluster)
 	visited := 0
 	err := s.DoAll(reads(n, 200, size), func(op *kv.Op, r *node.Reply) {
@@ -49,7 +49,7 @@ func TestDoAllReadsInPartsThatFitIntoMemory(t *testing.T) {
 
 func TestDoAllChecksEverythingFirst(t *testing.T) {
 	t.Parallel()
-	n := newFakeNode()
+	n := newFakeNode(t)
 	s := open(t, n)
 	s.Grant = &auth.Grant{Permissions: auth.Write, Prefix: []byte("a")}
 	valid := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("a")}}
@@ -75,7 +75,7 @@ func TestDoAllChecksEverythingFirst(t *testing.T) {
 
 func TestReadsBesideAWriteFailAloneWithoutMemory(t *testing.T) {
 	t.Parallel()
-	n, all := newFakeNode(), budget.New(1<<20)
+	n, all := newFakeNode(t), budget.New(1<<20)
 	s := newService(n, all).Open(t.Context(), new(clientmem.Room), auth.Cluster)
 	defer s.Close()
 	all.TryAcquire(1 << 20)
@@ -92,7 +92,7 @@ func TestReadsBesideAWriteFailAloneWithoutMemory(t *testing.T) {
 func TestReadWaitsForMemoryWithoutItsValue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, all := newFakeNode(), budget.New(1<<20)
+		n, all := newFakeNode(t), budget.New(1<<20)
 		s := newService(n, all).Open(t.Context(), new(clientmem.Room), auth.Cluster)
 		defer s.Close()
 		all.TryAcquire(1 << 20)
@@ -114,7 +114,7 @@ func TestReadWaitsForMemoryWithoutItsValue(t *testing.T) {
 
 func TestReusedSessionKeepsNothingOfItsLastClient(t *testing.T) {
 	t.Parallel()
-	service := newService(newFakeNode(), budget.New(1<<30))
+	service := newService(newFakeNode(t), budget.New(1<<30))
 	for range 10 {
 		s := service.Open(t.Context(), new(clientmem.Room), auth.Anonymous)
 		if s.DB != 0 || s.Needs != (Needs{}) || s.Copies != 0 || s.Unrepeatable || s.Watched.Any() || !s.Deadline().IsZero() {
@@ -144,7 +144,7 @@ func TestOnlyWritesCountTheirTimeFromArrival(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		left := map[kv.Verb]time.Duration{}
-		s := open(t, hookedNode{hook: func(ctx context.Context, op *kv.Op) {
+		s := open(t, hookedNode{fakeNode: newFakeNode(t), hook: func(ctx context.Context, op *kv.Op) {
 			deadline, _ := ctx.Deadline()
 			left[op.Verb] = time.Until(deadline)
 		}})
@@ -160,7 +160,7 @@ func TestOnlyWritesCountTheirTimeFromArrival(t *testing.T) {
 
 func TestPanicMakesAWriteUnrepeatable(t *testing.T) {
 	t.Parallel()
-	s := open(t, hookedNode{hook: func(context.Context, *kv.Op) { panic("bug") }})
+	s := open(t, hookedNode{fakeNode: newFakeNode(t), hook: func(context.Context, *kv.Op) { panic("bug") }})
 	if err := s.Do(&kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("a")}}).Err; !errors.Is(err, ErrInternal) || !s.Unrepeatable {
 		t.Errorf("got %v", err)
 	}
@@ -168,7 +168,7 @@ func TestPanicMakesAWriteUnrepeatable(t *testing.T) {
 
 // Not parallel, because it counts the allocations of the process.
 func TestSingleOperationAllocatesOnlyItsDeadline(t *testing.T) {
-	s := open(t, hookedNode{hook: func(context.Context, *kv.Op) {}})
+	s := open(t, hookedNode{fakeNode: newFakeNode(t), hook: func(context.Context, *kv.Op) {}})
 	for _, verb := range []kv.Verb{kv.Get, kv.Put} {
 		op := kv.Op{Verb: verb, Entry: kv.Entry{Key: []byte("a")}}
 		if allocations := testing.AllocsPerRun(100, func() { s.Do(&op) }); allocations > 1 {

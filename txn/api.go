@@ -134,13 +134,9 @@ func (l *Layer) BuildPage(ctx context.Context, lister node.Lister, req node.List
 
 // Inline makes a Get return a large collection in inline form, read atomically, or kv.ErrTooLarge if
 // that exceeds Config.MaxValue. Its result must go through [Inlined]. Other operations stay unchanged.
-func (l *Layer) Inline(op *kv.Op) {
-	if l != nil {
-		origin.Inline(op)
-	}
-}
+func Inline(op *kv.Op) { origin.Inline(op) }
 
-// Inlined completes the result of an operation that was passed to [Layer.Inline]. It removes the fields of a
+// Inlined completes the result of an operation that was passed to [Inline]. It removes the fields of a
 // hash that have expired by a clock.
 func Inlined(op *kv.Op, r *kv.Result, clock func() time.Time) { origin.Inlined(op, r, clock) }
 
@@ -153,11 +149,8 @@ func (l *Layer) Measure(ctx context.Context, entries []node.Listed) error {
 }
 
 // Snapshot opens a snapshot for a listing of all databases with values, in the order of partitions.
-// The caller must close it, and must list nothing before. A nil Layer's snapshot corrects nothing.
+// The caller must close it, and must list nothing before.
 func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions int) (*Snapshot, error) {
-	if l == nil {
-		return export.WithoutTransactions(), nil
-	}
 	if err := l.Enabled(); err != nil {
 		return nil, err
 	}
@@ -165,7 +158,7 @@ func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions 
 }
 
 // Outgrown reports whether an entry is an inline collection that belongs in pages.
-func (l *Layer) Outgrown(e *kv.Entry) bool { return l != nil && l.cfg.Inline.Exceeded(e) }
+func (l *Layer) Outgrown(e *kv.Entry) bool { return l.cfg.Inline.Exceeded(e) }
 
 // Import starts to replace a stored key if cond, which may be nil, holds. With an id and after above
 // 0, it continues the import that any node has suspended with the same id, key and part.

@@ -74,7 +74,7 @@ func (b *batch) checkHolder(r *session.Request, item *foreignItem) error {
 	return nil
 }
 
-// OutageWarnings says which transactions fail although their keys may be available. A nil Layer has no warnings.
+// OutageWarnings says which transactions fail although their keys may be available.
 func (l *Layer) OutageWarnings() []client.Fault {
 	if !l.running() {
 		return nil

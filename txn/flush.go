@@ -24,11 +24,8 @@ const (
 
 // Flush deletes all keys of a small database, or of [namespace.All], in one transaction. If ok is false, it has deleted
 // none: the database is too large or keeps changing, or the executor cannot run the transaction. After an error, the outcome
-// may be unknown. A nil Layer deletes none.
+// may be unknown.
 func (l *Layer) Flush(ctx context.Context, db int) (ok bool, err error) {
-	if l == nil {
-		return false, nil
-	}
 	first, end, err := namespace.Select(db)
 	if err != nil {
 		return false, err

@@ -3,14 +3,12 @@ package txn
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/txn/export"
 	"github.com/thunderdb/thunderdb/txn/format"
@@ -85,6 +83,13 @@ func New(cfg Config) *Layer {
 	return l
 }
 
+// Unavailable returns a layer without a node, which fails every request with err.
+func Unavailable(err error) *Layer {
+	l := New(Config{})
+	l.Attach(unavailableNode{err: err})
+	return l
+}
+
 // Functions returns the functions for node.Config: those of the layer, and Config.Functions, which
 // now leave large collections to the executor.
 func (l *Layer) Functions() map[string]kv.Func {
@@ -106,24 +111,11 @@ func (l *Layer) Run(ctx context.Context) error {
 	return nil
 }
 
-// Memory returns the node's pool, or nil for a nil Layer.
-func (l *Layer) Memory() *work.Pool {
-	if l == nil {
-		return nil
-	}
-	return l.cfg.Memory
-}
+// Memory returns the node's pool.
+func (l *Layer) Memory() *work.Pool { return l.cfg.Memory }
 
-var errNoLayer = fmt.Errorf("%w: this node was assembled without transactions", feature.ErrDisabled)
-
-// Enabled returns nil if the node runs transactions, and otherwise node.ErrNotReady. A nil Layer returns
-// feature.ErrDisabled.
-func (l *Layer) Enabled() error {
-	if l == nil {
-		return errNoLayer
-	}
-	return l.node.Enabled()
-}
+// Enabled returns nil if the node runs transactions, and otherwise node.ErrNotReady.
+func (l *Layer) Enabled() error { return l.node.Enabled() }
 
 func (l *Layer) running() bool { return l.Enabled() == nil }
 
@@ -137,9 +129,6 @@ func (l *Layer) Do(ctx context.Context, req Request) ([]byte, error) {
 
 // DoInParts is [Layer.Do] without the copy that joins the parts of a large answer.
 func (l *Layer) DoInParts(ctx context.Context, req Request) (Answer, error) {
-	if l == nil {
-		return Answer{}, errNoLayer
-	}
 	if !slices.Contains(l.cfg.Exclusive, req.Program) {
 		return l.client.DoInParts(ctx, req)
 	}

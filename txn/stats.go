@@ -54,11 +54,8 @@ func (g *gauges) reset() {
 	g.blockedKeys.Store(0)
 }
 
-// Stats returns the current figures. A nil Layer has none.
+// Stats returns the current figures.
 func (l *Layer) Stats() Stats {
-	if l == nil {
-		return Stats{}
-	}
 	c := &l.stats
 	s := Stats{
 		Moves:        l.client.Moves(),

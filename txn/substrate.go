@@ -77,6 +77,14 @@ func (NoNode) WriteLatency() time.Duration { return 0 }
 // CountRequests does nothing.
 func (NoNode) CountRequests(int, time.Time) {}
 
+// unavailableNode is never enabled, so a layer that does not run calls none of its other methods.
+type unavailableNode struct {
+	NoNode
+	err error
+}
+
+func (n unavailableNode) Enabled() error { return n.err }
+
 // attachedNode is a Substrate with what the layer derives from it.
 type attachedNode struct {
 	Substrate

@@ -33,9 +33,9 @@ func valueIDOf(e *kv.Entry) valueID {
 	return valueID{version: e.Version}
 }
 
-// NoteUnreadable reports that the value of a stored key is damaged. It does nothing if l or e is nil.
+// NoteUnreadable reports that the value of a stored key is damaged. It does nothing if e is nil.
 func (l *Layer) NoteUnreadable(e *kv.Entry) {
-	if l == nil || e == nil {
+	if e == nil {
 		return
 	}
 	key := e.Key

@@ -5,11 +5,8 @@ import (
 	"github.com/thunderdb/thunderdb/txn/format"
 )
 
-// WorkOf describes a request to the gate that admits it. l may be nil.
+// WorkOf describes a request to the gate that admits it.
 func (l *Layer) WorkOf(req *Request) overload.Work {
-	if l == nil {
-		return overload.Work{}
-	}
 	w := overload.Work{
 		Keys:    max(req.Keys, len(req.Args)/argsPerOperation), // A sequence does not count its keys.
 		Bytes:   format.ListBytes(req.Args),

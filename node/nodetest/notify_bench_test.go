@@ -38,7 +38,9 @@ type notifyingNode struct {
 	bus *notify.Bus
 }
 
-func (n notifyingNode) Engines() service.Engines { return service.Engines{Notifications: n.bus} }
+func (n notifyingNode) Engines() service.Engines {
+	return service.Engines{Transactions: txn.Unavailable(node.ErrNotReady), Notifications: n.bus}
+}
 
 // sessionWith returns a session of a node in memory, which has a bus or none.
 func sessionWith(b *testing.B, bus *notify.Bus) *service.Session {

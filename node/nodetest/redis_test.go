@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/redisapi"
 	"github.com/thunderdb/thunderdb/service"
 	rediscommand "github.com/thunderdb/thunderdb/service/redis/command"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
 // redisPort serves a node to Redis clients, across restarts.
@@ -48,7 +49,10 @@ func (d *redisPort) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 
 func (d *redisPort) PinTombstones() (int64, func()) { return d.c.Node(d.name).PinTombstones() }
 
-func (*redisPort) Engines() service.Engines { return service.Engines{} }
+// Engines has no executor, because the workloads use one key at a time. TestSearch runs whole processes.
+func (*redisPort) Engines() service.Engines {
+	return service.Engines{Transactions: txn.Unavailable(node.ErrNotReady)}
+}
 
 // Isolated and Serves never make the server disconnect its clients.
 func (*redisPort) Isolated() bool { return false }

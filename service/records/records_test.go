@@ -27,12 +27,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/service"
+	"github.com/thunderdb/thunderdb/txn"
 )
 
-// bareNode has no engines. Parsers use nothing else of a node.
+// bareNode has only a transaction layer. Parsers use nothing else of a node.
 type bareNode struct{ service.Node }
 
-func (bareNode) Engines() service.Engines { return service.Engines{} }
+func (bareNode) Engines() service.Engines {
+	return service.Engines{Transactions: txn.Unavailable(node.ErrNotReady)}
+}
 
 func newService(key, value int) *service.Service {
 	return service.New(service.Config{

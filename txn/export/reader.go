@@ -27,8 +27,6 @@ var ErrSnapshotLost = errors.New("the export's snapshot was lost")
 // Snapshot corrects the pages of one listing. It is not safe for concurrent use.
 type Snapshot struct {
 	snapshotID
-	// uncorrected is set only for a snapshot of a node without a transaction layer.
-	uncorrected bool
 	// frozen is set only for a snapshot of a cluster that accepts no writes.
 	frozen *frozen
 
@@ -47,9 +45,6 @@ type Snapshot struct {
 	// stopRenewing returns once the snapshot is no longer kept open.
 	stopRenewing func()
 }
-
-// WithoutTransactions returns a snapshot that corrects nothing. Its listing must have no large collections.
-func WithoutTransactions() *Snapshot { return &Snapshot{uncorrected: true} }
 
 // Open opens a snapshot for a listing of all databases with values, in the order of partitions. The caller must
 // close it, and must list nothing before. now returns the node's time in Unix milliseconds.
@@ -133,9 +128,6 @@ func lost(cause error) error {
 
 // Close releases the snapshot, even if ctx has ended.
 func (s *Snapshot) Close(ctx context.Context) {
-	if s.uncorrected {
-		return
-	}
 	if s.frozen != nil {
 		s.frozen.release()
 		return
@@ -191,9 +183,6 @@ func (s *Snapshot) send(ctx context.Context, kind requestKind, lastWrite uint64,
 // entry may be the stub of a large collection, which Parts can read until visit returns.
 func (s *Snapshot) Visit(ctx context.Context, page *node.Page, visit func(*node.Listed) error) error {
 	listed := page.Entries
-	if s.uncorrected {
-		return visitUncorrected(listed, visit)
-	}
 	if s.frozen != nil {
 		return s.frozen.visit(ctx, page, visit)
 	}
@@ -234,15 +223,6 @@ func (s *Snapshot) check(ctx context.Context) error {
 		return lost(err)
 	}
 	return err
-}
-
-func visitUncorrected(listed []node.Listed, visit func(*node.Listed) error) error {
-	for i := range listed {
-		if err := visit(&listed[i]); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // fetch returns the executor's saved keys from the reader's position on. The chunk may stop before end.
