@@ -105,7 +105,7 @@ func (t *tree) free(r ref) {
 func (t *tree) checkFreed() {
 	slices.Sort(t.freed)
 	for i, id := range t.freed {
-		if id == 0 || i > 0 && id == t.freed[i-1] {
+		if id == 0 || (i > 0 && id == t.freed[i-1]) {
 			t.damaged(id, "it has no single owner")
 		}
 	}
@@ -121,10 +121,13 @@ func (t *tree) flush() {
 	}
 	for _, b := range [...]*btree{&t.main, &t.scores, &t.expiries} {
 		if b.root.buffered {
-			b.root.page, b.root.buffered = b.flushNode(b.root), false
+			b.root.page = b.flushNode(b.root)
+			b.root.buffered = false
 		}
 	}
-	t.buffer, t.blobs, t.freed = nil, nil, nil
+	t.buffer = nil
+	t.blobs = nil
+	t.freed = nil
 }
 
 // flushNode writes a buffered page after its descendants, whose IDs it fills in.

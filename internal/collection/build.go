@@ -46,7 +46,8 @@ func Build(t Type, count int, at func(index int) Element, pages Pages, reserve f
 
 // needPages reports whether Prepare would move a collection of at least that size into pages.
 func (l Limits) needPages(count, size int) bool {
-	return size > l.Soft && count > manyElements || l.Rewrite > 0 && size > l.Rewrite
+	exceedsSoft := size > l.Soft && count > manyElements
+	return exceedsSoft || l.exceedsRewrite(size)
 }
 
 // fill adds elements to an empty B+tree, and writes its pages.

@@ -96,7 +96,8 @@ const (
 
 // cutPart splits off the first part of bytes that btree.load has checked.
 func cutPart(data []byte) (p part, rest []byte) {
-	header, n := uint64(data[0]), 1
+	header := uint64(data[0])
+	n := 1
 	if header >= 0x80 {
 		header, n = binary.Uvarint(data)
 	}
@@ -136,7 +137,8 @@ func (l *layout) cutCell(data []byte) (c cell, rest []byte) {
 	c.name, rest = cutPart(data[l.rankBytes:])
 	if l.valued {
 		if rest[0] == expiryMark {
-			c.expires, rest = timeAt(rest[1:]), rest[1+timeBytes:]
+			c.expires = timeAt(rest[1:])
+			rest = rest[1+timeBytes:]
 		}
 		c.value, rest = cutPart(rest)
 	}
@@ -147,7 +149,8 @@ func (l *layout) cutCell(data []byte) (c cell, rest []byte) {
 func (l *layout) overflowParts(cells []byte, visit func(part)) {
 	for len(cells) > 0 {
 		var c cell
-		if c, cells = l.cutCell(cells); c.name.overflow {
+		c, cells = l.cutCell(cells)
+		if c.name.overflow {
 			visit(c.name)
 		}
 		if c.value.overflow {
@@ -213,7 +216,8 @@ func (t *tree) content(p part) []byte {
 	}
 	ids := p.appendIDs(nil)
 	t.prefetch(ids)
-	chunks, size := make([][]byte, len(ids)), 0
+	chunks := make([][]byte, len(ids))
+	size := 0
 	for i, id := range ids {
 		chunks[i] = t.page(id)
 		size += len(chunks[i])
@@ -245,7 +249,8 @@ func (b *btree) withName(c *cell, name []byte) Element {
 		}
 		e.Score = rankScore(binary.BigEndian.Uint64(c.value.data))
 	case b.valued:
-		e.Value, e.Expires = b.content(c.value), c.expires
+		e.Value = b.content(c.value)
+		e.Expires = c.expires
 	case b.layout == &expiriesLayout:
 		e.Expires = int64(c.rank)
 	case b.rankBytes == scoreBytes:

@@ -51,9 +51,11 @@ func Open(t Type, value []byte) (Collection, error) {
 	}
 	at := c.start
 	for ; count > 0 && at < len(value); count-- {
-		size, n := uint64(value[at]), 1
+		size := uint64(value[at])
+		n := 1
 		if size >= 0x80 {
-			if size, n = binary.Uvarint(value[at:]); n <= 0 || size > uint64(len(value)) {
+			size, n = binary.Uvarint(value[at:])
+			if n <= 0 || size > uint64(len(value)) {
 				break
 			}
 		}

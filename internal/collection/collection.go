@@ -53,7 +53,10 @@ func (c *Collection) Size() int {
 }
 
 // edited records a change to the tree.
-func (c *Collection) edited() { c.changed, c.count = true, c.tree.main.root.count-c.tree.expired }
+func (c *Collection) edited() {
+	c.changed = true
+	c.count = c.tree.main.root.count - c.tree.expired
+}
 
 // offset returns where the element at an index starts.
 func (c *Collection) offset(index int) int {
@@ -95,7 +98,8 @@ func (c *Collection) Slice(from, to int) []Element {
 	if c.tree != nil {
 		return c.tree.appendRange(nil, from, to)
 	}
-	elements, at := make([]Element, to-from), c.offset(from)
+	elements := make([]Element, to-from)
+	at := c.offset(from)
 	for i := range elements {
 		at = c.typ.read(c.data, at, &elements[i])
 	}
@@ -121,7 +125,9 @@ func (c *Collection) Find(name []byte) (e Element, index int) {
 	if c.tree != nil {
 		return c.findPaged(name)
 	}
-	data, at, paired := c.data, c.start, c.typ.paired()
+	data := c.data
+	at := c.start
+	paired := c.typ.paired()
 	for i := range c.count {
 		from, to := partAt(data, at)
 		// Names tend to share a prefix, so the last byte rules out most.
@@ -144,7 +150,8 @@ func (c *Collection) findPaged(name []byte) (e Element, index int) {
 		}
 		return e, -1
 	}
-	if e, index = c.tree.get(name); index >= 0 && c.typ == SortedSet {
+	e, index = c.tree.get(name)
+	if index >= 0 && c.typ == SortedSet {
 		index = c.tree.main.indexOf(&e, new(path))
 	}
 	return e, index
@@ -186,11 +193,13 @@ func (c *Collection) DeleteAt(indexes ...int) {
 		return
 	}
 	next := c.successor(c.count-len(indexes), len(c.data))
-	at, passed := c.start, 0
+	at := c.start
+	passed := 0
 	for _, index := range indexes {
 		end := c.typ.skip(c.data, at, index-passed)
 		next.data = append(next.data, c.data[at:end]...)
-		at, passed = c.typ.skip(c.data, end, 1), index+1
+		at = c.typ.skip(c.data, end, 1)
+		passed = index + 1
 	}
 	next.data = append(next.data, c.data[at:]...)
 	*c = next

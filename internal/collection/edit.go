@@ -46,7 +46,8 @@ func (b *btree) splice(from, to int, cells run, nodes *path) {
 		entries = b.pack(nil, b.newDraft(b.level, entries, d.totals))
 	}
 	if len(entries) == 0 {
-		b.root, b.level = ref{}, 0
+		b.root = ref{}
+		b.level = 0
 		return
 	}
 	for b.root = refAt(entries); b.level > 0 && to > from; b.level-- { // remove roots with one child
@@ -92,8 +93,10 @@ func (b *btree) editNode(r ref, level int, e edit, cells run, nodes *path) draft
 // fillFor returns how to split a page of count cells, in which an edit ends at an offset. Insertions
 // that look sequential leave full pages behind.
 func (b *btree) fillFor(e edit, count, offset int) int {
+	if e.from < e.to {
+		return 0
+	}
 	switch {
-	case e.from < e.to:
 	case e.last && e.from == count:
 		return b.pageSize
 	case e.first && e.from == 0:
@@ -110,7 +113,8 @@ func (b *btree) replace(n *node, r ref, from, to int, items []byte, removed, add
 	if !r.buffered {
 		d.slot = b.newSlot(bufferedPage{id: r.page, stored: n.data})
 	}
-	head, tail := n.offset(from), n.offset(to)
+	head := n.offset(from)
+	tail := n.offset(to)
 	sameOffsets := n.data[1] > 0 && to == from+1 && tail-head == len(items) && b.entrySize(items) == len(items)
 	if sameOffsets && r.buffered {
 		d.data = n.data // no element refers to a branch
@@ -124,7 +128,8 @@ func (b *btree) replace(n *node, r ref, from, to int, items []byte, removed, add
 		d.overflow = b.parse(&next, d.data, true).overflow
 	}
 	if sameOffsets {
-		n.data, n.totals = d.data, d.totals
+		n.data = d.data
+		n.totals = d.totals
 	}
 	return d
 }
@@ -135,7 +140,8 @@ func (b *btree) editBranch(n *node, r ref, e edit, cells run, nodes *path) draft
 		start--
 	}
 	from, base := n.childAt(start)
-	level, to := int(n.data[1])-1, from+1
+	level := int(n.data[1]) - 1
+	to := from + 1
 	if e.to > base+n.count(from) {
 		last, _ := n.childAt(e.to - 1)
 		to = last + 1
@@ -154,18 +160,24 @@ func (b *btree) editBranch(n *node, r ref, e edit, cells run, nodes *path) draft
 			d = b.merge(d, b.editNode(child, level, inner, cells, nodes))
 		}
 		removed.include(child.totals)
-		base, cells = base+child.count, run{}
+		base += child.count
+		cells = run{}
 	}
 	// Pages at the ends of the tree may be underfull, so that a queue never moves cells between pages.
-	atEnd := e.first && from == 0 || e.last && to == n.len()
-	switch {
-	case d.count == 0, d.bytes >= removed.bytes, len(d.data) >= b.pageSize/3, atEnd:
-	case to < n.len():
-		removed.include(n.child(to).totals)
-		d, to = b.merge(d, b.unchanged(n.child(to), level)), to+1
-	case from > 0:
-		removed.include(n.child(from - 1).totals)
-		d, from = b.merge(b.unchanged(n.child(from-1), level), d), from-1
+	atStart := e.first && from == 0
+	atEnd := e.last && to == n.len()
+	underfull := d.count != 0 && d.bytes < removed.bytes && len(d.data) < b.pageSize/3
+	if underfull && !atStart && !atEnd {
+		switch {
+		case to < n.len():
+			removed.include(n.child(to).totals)
+			d = b.merge(d, b.unchanged(n.child(to), level))
+			to++
+		case from > 0:
+			removed.include(n.child(from - 1).totals)
+			d = b.merge(b.unchanged(n.child(from-1), level), d)
+			from--
+		}
 	}
 	var space [8 * entryHeader]byte
 	entries := b.pack(space[:0], d)
@@ -188,7 +200,8 @@ func (b *btree) merge(d, next draft) draft {
 	}
 	b.freeSlot(next.slot)
 	d.include(next.totals)
-	d.data, d.fill = join(d.data, next.data[pageHeader:], nil), 0
+	d.data = join(d.data, next.data[pageHeader:], nil)
+	d.fill = 0
 	return d
 }
 
@@ -212,7 +225,8 @@ func (b *btree) pack(entries []byte, d draft) []byte {
 		keeper = len(cuts) - 2
 	}
 	for i := range len(cuts) - 1 {
-		slot, data := d.slot, join(d.data[:pageHeader], whole.items(cuts[i], cuts[i+1]), nil)
+		slot := d.slot
+		data := join(d.data[:pageHeader], whole.items(cuts[i], cuts[i+1]), nil)
 		if i != keeper {
 			slot = b.newSlot(bufferedPage{})
 		}
@@ -235,9 +249,11 @@ func (b *btree) cuts(n *node, fill int) []int {
 		slices.Reverse(cuts)
 		return cuts
 	}
-	limit, enough := fill, fill
+	limit := fill
+	enough := fill
 	if fill == 0 {
-		limit, enough = b.pageSize, len(n.data)/((len(n.data)+b.pageSize-1)/b.pageSize)
+		limit = b.pageSize
+		enough = len(n.data) / ((len(n.data) + b.pageSize - 1) / b.pageSize)
 	}
 	cuts := []int{0}
 	for i := 1; i < n.len(); i++ {

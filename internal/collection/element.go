@@ -83,7 +83,8 @@ func (t Type) read(data []byte, at int, e *Element) int {
 	if t.valued() {
 		if t == expiringHash {
 			expires, n := binary.Uvarint(data[from:to])
-			e.Expires, from = int64(expires), from+n
+			e.Expires = int64(expires)
+			from += n
 		}
 		e.Value = data[from:to:to]
 		return to

@@ -32,8 +32,10 @@ func HasFieldTTLs(e *kv.Entry) bool { return keyExpiryOffset(e) > 0 }
 
 // keyExpiryOffset returns where a hash with field TTLs stores the expiry of its key, and 0 for other entries.
 func keyExpiryOffset(e *kv.Entry) int {
+	if e.ContentType != contentTypes[Hash] || len(e.Value) == 0 {
+		return 0
+	}
 	switch {
-	case e.ContentType != contentTypes[Hash] || len(e.Value) == 0:
 	case e.Value[0] == formatExpiring:
 		if _, n := binary.Uvarint(e.Value[1:]); n > 0 && 1+n+timeBytes <= len(e.Value) {
 			return 1 + n
@@ -118,7 +120,7 @@ func DropExpired(e *kv.Entry, now int64) (remains bool) {
 
 // HasTTLs reports whether the collection is a hash in which a field may have a TTL.
 func (c *Collection) HasTTLs() bool {
-	return c.typ == expiringHash || c.tree != nil && c.tree.expiries.root.count > 0
+	return c.typ == expiringHash || (c.tree != nil && c.tree.expiries.root.count > 0)
 }
 
 // Expire hides the fields that have expired at now, in Unix milliseconds, and returns their number. It

@@ -20,7 +20,8 @@ func (t *tree) hides(c *cell) bool { return c.expires != 0 && c.expires <= t.now
 
 func (t *tree) expire(now int64) int {
 	if t.expiries.root.count > 0 && t.times.first <= now {
-		t.now, t.expired = now, t.expiries.search(probe{kind: beforeRank, rank: uint64(now) + 1})
+		t.expired = t.expiries.search(probe{kind: beforeRank, rank: uint64(now) + 1})
+		t.now = now
 	}
 	return t.expired
 }
@@ -81,7 +82,8 @@ func (t *tree) reclaim(limit int) {
 	var fields []Element
 	size := 0
 	t.expiries.walk(walk{to: min(limit, t.expired)}, func(_ int, c cell) bool {
-		fields, size = append(fields, t.expiries.element(&c)), size+c.name.len()
+		fields = append(fields, t.expiries.element(&c))
+		size += c.name.len()
 		return size < maxNameBytes
 	})
 	var nodes path
@@ -121,7 +123,10 @@ func (t *tree) walkLive(w walk, yield func(int, cell) bool) {
 			return true
 		}
 		seen++
-		return seen <= w.from || yield(seen-1, c) && seen < w.to
+		if seen <= w.from {
+			return true
+		}
+		return yield(seen-1, c) && seen < w.to
 	})
 }
 

@@ -14,7 +14,7 @@ type Match struct {
 // FindAll looks up each of names, in at most linear time overall. It is not for lists.
 func (c *Collection) FindAll(names [][]byte) []Match {
 	matches := make([]Match, len(names))
-	if len(names) <= fewNames || c.tree != nil && !c.scanIsCheaper(names) {
+	if len(names) <= fewNames || (c.tree != nil && !c.scanIsCheaper(names)) {
 		for i, name := range names {
 			if c.tree != nil && i%prefetchGroup == 0 {
 				group := names[i:min(i+prefetchGroup, len(names))]
@@ -27,7 +27,8 @@ func (c *Collection) FindAll(names [][]byte) []Match {
 	}
 	wanted := make(map[string]*Match, len(names))
 	for i, name := range names {
-		matches[i].Index, wanted[string(name)] = -1, &matches[i]
+		matches[i].Index = -1
+		wanted[string(name)] = &matches[i]
 	}
 	for i, e := range c.All() {
 		if m := wanted[string(e.Name)]; m != nil {
@@ -72,10 +73,12 @@ func IfMissing(_, _ Element, exists bool) bool { return !exists }
 
 // Put adds or replaces, in turn, each element that passes the filter. It is not for lists.
 func (c *Collection) Put(filter Filter, elements ...Element) (added, replaced int) {
-	before, stored := c.count, 0
+	before := c.count
+	stored := 0
 	switch {
 	case c.tree != nil:
-		if stored = c.tree.put(filter, elements); stored > 0 {
+		stored = c.tree.put(filter, elements)
+		if stored > 0 {
 			c.edited()
 		}
 	case len(elements) > fewNames:
@@ -113,7 +116,8 @@ func (c *Collection) putOne(e Element, index int) {
 
 // move removes the element at index from, and inserts e before the one that was at index to.
 func (c *Collection) move(from, to int, e *Element) {
-	gap, at := c.offset(from), c.offset(to)
+	gap := c.offset(from)
+	at := c.offset(to)
 	gapEnd := c.typ.skip(c.data, gap, 1)
 	next := c.successor(c.count, len(c.data)+scoreBytes)
 	if at <= gap {
@@ -144,7 +148,8 @@ func (c *Collection) putMany(filter Filter, elements []Element) (stored int) {
 		case i >= 0 && filter(e, all[i], true):
 			all[i] = e
 		case i < 0 && filter(e, Element{}, false):
-			indexes[string(e.Name)], all = len(all), append(all, e)
+			indexes[string(e.Name)] = len(all)
+			all = append(all, e)
 		default:
 			continue
 		}

@@ -75,7 +75,8 @@ func appendRef(dst []byte, r ref) []byte {
 
 // appendEntry appends the entry for a page, which is not empty.
 func (b *btree) appendEntry(dst []byte, r ref, page []byte) []byte {
-	start, first := len(dst), page[pageHeader:]
+	start := len(dst)
+	first := page[pageHeader:]
 	dst = appendRef(dst, r)
 	if page[1] > 0 {
 		dst[start+entryFlags] |= first[entryFlags] & flagNamed
@@ -174,7 +175,8 @@ func (p *path) at(level int) *node {
 
 // parse finds the items of a page. If the page is malformed, the totals are zero, which match no ref.
 func (l *layout) parse(n *node, data []byte, buffered bool) (sum totals) {
-	n.data, n.more = data, nil
+	n.data = data
+	n.more = nil
 	if data[1] == 0 {
 		sum = l.parseLeaf(n, buffered)
 	} else {
@@ -189,7 +191,10 @@ func (l *layout) parse(n *node, data []byte, buffered bool) (sum totals) {
 func (l *layout) parseBranch(n *node, buffered bool) totals {
 	var count, size uint64
 	var flags byte
-	data, i, at, fixed := n.data, 0, pageHeader, entryHeader+l.rankBytes
+	data := n.data
+	i := 0
+	at := pageHeader
+	fixed := entryHeader + l.rankBytes
 	for ; at+entryHeader <= len(data); i++ {
 		entry := (*[entryHeader]byte)(data[at:])
 		cells := binary.BigEndian.Uint32(entry[entryCount:])
@@ -203,14 +208,19 @@ func (l *layout) parseBranch(n *node, buffered bool) totals {
 		at += fixed + int(entry[entryName])
 	}
 	n.size = i
-	if at != len(data) || flags&flagBuffered != 0 && !buffered {
+	if at != len(data) || (flags&flagBuffered != 0 && !buffered) {
 		return totals{}
 	}
 	return totals{int(count), int(size), flags&flagOverflow != 0}
 }
 
 func (l *layout) parseLeaf(n *node, buffered bool) totals {
-	data, i, at, rankBytes, valued, spilled := n.data, 0, pageHeader, l.rankBytes, l.valued, 0
+	data := n.data
+	i := 0
+	at := pageHeader
+	rankBytes := l.rankBytes
+	valued := l.valued
+	spilled := 0
 	for ; at < len(data); i++ {
 		n.setOffset(i, at)
 		at += rankBytes
@@ -228,7 +238,8 @@ func (l *layout) parseLeaf(n *node, buffered bool) totals {
 				if size == 0 {
 					return totals{}
 				}
-				at, spilled = at+size, spilled+outside
+				at += size
+				spilled += outside
 			}
 			if !more {
 				break
@@ -252,7 +263,11 @@ func checkPart(data []byte, buffered bool) (size, outside int) {
 	if !p.overflow {
 		return n + len(p.data), 0
 	}
-	if ids := len(p.data) - descriptorIDs; ids <= 0 || ids%idBytes != 0 || p.len() == 0 || p.buffered() && !buffered {
+	ids := len(p.data) - descriptorIDs
+	if ids <= 0 || ids%idBytes != 0 || p.len() == 0 {
+		return 0, 0
+	}
+	if p.buffered() && !buffered {
 		return 0, 0
 	}
 	return n + len(p.data), p.len()

@@ -58,10 +58,14 @@ const (
 	rewriteFactor = 8
 )
 
+// exceedsRewrite reports whether the Rewrite limit is set and size is above it.
+func (l Limits) exceedsRewrite(size int) bool { return l.Rewrite > 0 && size > l.Rewrite }
+
 // Exceeded reports whether an entry is an inline collection that belongs in pages.
 func (l Limits) Exceeded(e *kv.Entry) bool {
-	always := len(e.Value) > l.Hard || l.Rewrite > 0 && len(e.Value)/rewriteFactor > l.Rewrite
-	if !always && len(e.Value) <= l.Soft || !TypeOf(e.ContentType).isCollection() || IsStub(e.Value) {
+	always := len(e.Value) > l.Hard || l.exceedsRewrite(len(e.Value)/rewriteFactor)
+	isSmall := !always && len(e.Value) <= l.Soft
+	if isSmall || !TypeOf(e.ContentType).isCollection() || IsStub(e.Value) {
 		return false
 	}
 	count, _ := binary.Uvarint(e.Value[1:])

@@ -63,7 +63,8 @@ func (c *Collection) Pick(indexes []int) iter.Seq[Element] {
 			return
 		}
 		var e Element
-		at, passed := c.start, 0
+		at := c.start
+		passed := 0
 		for i, index := range indexes {
 			if c.tree != nil && i%prefetchGroup == 0 {
 				c.tree.prefetchIndexes(indexes[i:min(i+prefetchGroup, len(indexes))])
@@ -86,9 +87,11 @@ func (c *Collection) Pick(indexes []int) iter.Seq[Element] {
 // Occurrences yields the indexes of a name among the first limit elements, or the last if backward is
 // set, starting at that end.
 func (c *Collection) Occurrences(name []byte, backward bool, limit int) iter.Seq[int] {
-	from, to := 0, min(limit, c.count)
+	from := 0
+	to := min(limit, c.count)
 	if backward {
-		from, to = c.count-to, c.count
+		from = c.count - to
+		to = c.count
 	}
 	return func(yield func(int) bool) {
 		if t := c.tree; t != nil {
@@ -98,8 +101,11 @@ func (c *Collection) Occurrences(name []byte, backward bool, limit int) iter.Seq
 		var e Element
 		var found []int
 		for i, at := from, c.offset(from); i < to; i++ {
-			switch at = c.typ.read(c.data, at, &e); {
-			case string(e.Name) != string(name):
+			at = c.typ.read(c.data, at, &e)
+			if string(e.Name) != string(name) {
+				continue
+			}
+			switch {
 			case backward:
 				found = append(found, i)
 			case !yield(i):
@@ -173,7 +179,8 @@ func (c *Collection) Scan(from uint64, count int) (elements iter.Seq[Element], n
 	end := b.root.count
 	if count < end-first {
 		next = b.at(first+count-1).rank + 1
-		if end = b.search(probe{kind: beforeRank, rank: next}); next <= from || end < first+count {
+		end = b.search(probe{kind: beforeRank, rank: next})
+		if next <= from || end < first+count {
 			c.tree.abortDamaged(invalid("tree %d is damaged: its elements are out of order", c.tree.id))
 		}
 	}

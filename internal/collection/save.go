@@ -28,11 +28,16 @@ func OpenPaged(t Type, value []byte, pages Pages) (Collection, error) {
 		return Collection{}, err
 	}
 	tr := newTree(t, pages)
-	tr.id, tr.main.root, tr.main.level = id, main.ref, main.level
+	tr.id = id
+	tr.main.root = main.ref
+	tr.main.level = main.level
 	if t == SortedSet {
-		tr.scores.root, tr.scores.level = second.ref, second.level
+		tr.scores.root = second.ref
+		tr.scores.level = second.level
 	} else if second.count > 0 {
-		tr.expiries.root, tr.expiries.level, tr.times = second.ref, second.level, rangeOf(value)
+		tr.expiries.root = second.ref
+		tr.expiries.level = second.level
+		tr.times = rangeOf(value)
 	}
 	return Collection{typ: t, count: main.count, tree: tr}, nil
 }
@@ -45,7 +50,10 @@ func IsStubSize(t Type, size int) bool {
 	if t == SortedSet {
 		return size == stubHeader+2*stubRoot
 	}
-	return t.isCollection() && size == stubHeader+stubRoot || t == Hash && size == expiringStubSize
+	if t == Hash && size == expiringStubSize {
+		return true
+	}
+	return t.isCollection() && size == stubHeader+stubRoot
 }
 
 // Stat returns the number of elements in a stored collection and about how many bytes it takes,
@@ -74,7 +82,7 @@ func parseStub(t Type, value []byte) (id TreeID, main, second storedRoot, err er
 		data := value[stubHeader+i*stubRoot:]
 		r := storedRoot{refAt(data[1:]), int(data[0])}
 		roots[i] = r
-		matches := r.count == roots[0].count || t == Hash && r.count < roots[0].count
+		matches := r.count == roots[0].count || (t == Hash && r.count < roots[0].count)
 		if id == 0 || r.level > maxLevel || r.buffered || r.count <= 0 || r.count > r.bytes || !matches {
 			return 0, main, second, invalid("the reference to its tree is damaged")
 		}
@@ -108,7 +116,8 @@ func (c *Collection) Prepare(pages Pages) (err error) {
 	switch t := c.tree; {
 	case t == nil:
 		l := pages.Limits()
-		if (l.Exceeded(&kv.Entry{Value: c.data, ContentType: c.Type().ContentType()}) || l.Rewrite > 0 && len(c.data) > l.Rewrite) && c.count > 0 {
+		tooLarge := l.Exceeded(&kv.Entry{Value: c.data, ContentType: c.Type().ContentType()}) || l.exceedsRewrite(len(c.data))
+		if tooLarge && c.count > 0 {
 			*c = c.paged(pages)
 		}
 	case t.main.root.bytes <= min(t.limits.Soft, t.limits.Hard, cmp.Or(t.limits.Rewrite, math.MaxInt))/shrinkFactor:

@@ -60,7 +60,8 @@ func (b *btree) after(p *probe, n *node, i int) bool {
 
 // firstName returns the name of the first cell in item i. If a branch lacks it, it is read from the leaf.
 func (b *btree) firstName(n *node, i int) []byte {
-	item, level := n.item(i), int(n.data[1])
+	item := n.item(i)
+	level := int(n.data[1])
 	for ; level > 0; level-- {
 		if item[entryFlags]&flagNamed != 0 {
 			return slices.Clip(item[entryHeader+b.rankBytes : b.entrySize(item)])
@@ -105,13 +106,15 @@ func (b *btree) seek(p *probe, nodes *path) (index int, last cell, ok bool) {
 	if b.root.count == 0 {
 		return 0, last, false
 	}
-	r, base := b.root, 0
+	r := b.root
+	base := 0
 	for level := b.level; level > 0; level-- {
 		n := nodes.at(level)
 		b.load(n, r, level)
 		r, base = b.descend(p, n, base)
 	}
-	n, i := nodes.at(0), p.index-base+1
+	n := nodes.at(0)
+	i := p.index - base + 1
 	b.load(n, r, 0)
 	if p.kind != afterIndex {
 		i = b.firstAfter(p, n, 0)
@@ -156,7 +159,8 @@ func (b *btree) prefetchPaths(count int, probeAt func(i int) probe) {
 		at   ref
 		base int
 	}
-	paths, ids := make([]descent, count), make([]PageID, 0, count)
+	paths := make([]descent, count)
+	ids := make([]PageID, 0, count)
 	for i := range paths {
 		paths[i] = descent{probe: probeAt(i), at: b.root}
 	}
@@ -170,7 +174,8 @@ func (b *btree) prefetchPaths(count int, probeAt func(i int) probe) {
 				b.load(&n, p.at, level)
 				loaded = p.at
 			}
-			if p.at, p.base = b.descend(&p.probe, &n, p.base); !p.at.buffered {
+			p.at, p.base = b.descend(&p.probe, &n, p.base)
+			if !p.at.buffered {
 				ids = append(ids, p.at.page)
 			}
 		}
@@ -219,12 +224,14 @@ func (b *btree) walk(w walk, yield func(int, cell) bool) {
 func (b *btree) walkNode(w *walk, r ref, level, base int, yield func(int, cell) bool) bool {
 	var n node
 	b.load(&n, r, level)
-	from, to := max(w.from-base, 0), min(w.to-base, r.count)
+	from := max(w.from-base, 0)
+	to := min(w.to-base, r.count)
 	if level == 0 {
 		return b.walkLeaf(w, &n, from, to, base, r.overflow, yield)
 	}
 	first, firstBase := n.childAt(from)
-	last, lastBase := first, firstBase
+	last := first
+	lastBase := firstBase
 	if to > firstBase+n.count(first) {
 		last, lastBase = n.childAt(to - 1)
 	}
@@ -240,14 +247,18 @@ func (b *btree) walkNode(w *walk, r ref, level, base int, yield func(int, cell) 
 				w.window = min(2*w.window, prefetchGroup)
 			}
 		}
-		i, childBase := first, firstBase
+		i := first
+		childBase := firstBase
 		if w.backward {
-			i, childBase = last, lastBase
-			if last--; last >= first {
+			i = last
+			childBase = lastBase
+			last--
+			if last >= first {
 				lastBase -= n.count(last)
 			}
 		} else {
-			first, firstBase = first+1, firstBase+n.count(first)
+			firstBase += n.count(first)
+			first++
 		}
 		if !b.walkNode(w, n.child(i), level-1, base+childBase, yield) {
 			return false

@@ -52,12 +52,18 @@ func (b *btree) encode(elements []Element) run {
 
 // rebuild replaces the tree with a new one. The old pages are freed with their tree.
 func (t *tree) rebuild(elements []Element) {
-	t.id, t.buffer, t.blobs, t.freed, t.now, t.expired = 0, nil, nil, nil, 0, 0
+	t.id = 0
+	t.buffer = nil
+	t.blobs = nil
+	t.freed = nil
+	t.now = 0
+	t.expired = 0
 	for _, b := range [...]*btree{&t.main, &t.scores, &t.expiries} {
 		if b.layout == &expiriesLayout {
 			elements = expiring(elements)
 		}
-		b.root, b.level = (ref{}), 0
+		b.root = ref{}
+		b.level = 0
 		if b.layout != nil {
 			b.splice(0, 0, b.encode(elements), new(path))
 		}
@@ -165,11 +171,13 @@ func (t *tree) putOne(filter Filter, e *Element, nodes *path) bool {
 	b := t.byName()
 	key := b.keyOf(e)
 	c, from, exists := b.find(&key, nodes)
-	old, to := Element{}, from
+	old := Element{}
+	to := from
 	if exists {
 		to++
 	}
-	if exists = exists && !t.hides(&c); exists {
+	exists = exists && !t.hides(&c)
+	if exists {
 		old = b.withName(&c, e.Name)
 	}
 	if !filter(*e, old, exists) {

@@ -380,7 +380,8 @@ func useDamaged(t *testing.T, typ collection.Type, seed uint64, junk []byte) (no
 	m.Rand = rand.New(rand.NewPCG(seed, 0))
 	seen := [][]byte{junk}
 	s.pages.OnRead = func(_ collection.PageID, data []byte) ([]byte, error) {
-		switch seen = append(seen, data); m.IntN(60) {
+		seen = append(seen, data)
+		switch m.IntN(60) {
 		case 0, 1:
 			data = slices.Clone(data)
 			data[m.IntN(len(data))] ^= 1 << m.IntN(8)

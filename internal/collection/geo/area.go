@@ -29,7 +29,8 @@ func (a *Area) Contains(p Point) (distance float64, ok bool) {
 func (a *Area) reach() (lon, lat float64) {
 	latitude := math.Abs(a.Center.Lat) * degree
 	if a.Box {
-		north, east := min(math.Pi, a.Height/2/earthRadius), min(math.Pi, a.Width/2/earthRadius)
+		north := min(math.Pi, a.Height/2/earthRadius)
+		east := min(math.Pi, a.Width/2/earthRadius)
 		shortestParallel := math.Cos(min(latitude+north, maxLat*degree))
 		return 2 * math.Asin(min(1, math.Sin(east/2)/shortestParallel)) / degree, north / degree
 	}
@@ -46,8 +47,10 @@ type bounds struct{ west, width, south, height int64 }
 func (a *Area) bounds() bounds {
 	const margin = 2 // for rounding
 	lon, lat := a.reach()
-	west, east := index(a.Center.Lon-lon, maxLon)-margin, index(a.Center.Lon+lon, maxLon)+margin
-	south, north := max(0, index(a.Center.Lat-lat, maxLat)-margin), min(gridSize, index(a.Center.Lat+lat, maxLat)+margin)
+	west := index(a.Center.Lon-lon, maxLon) - margin
+	east := index(a.Center.Lon+lon, maxLon) + margin
+	south := max(0, index(a.Center.Lat-lat, maxLat)-margin)
+	north := min(gridSize, index(a.Center.Lat+lat, maxLat)+margin)
 	return bounds{wrap(west), east - west, south, north - south}
 }
 
@@ -113,8 +116,10 @@ func (a *Area) Candidates(x Index) iter.Seq2[int, int] {
 				return true
 			}
 			first, end := s.codes()
-			from, to := x.Rank(float64(first)), x.Rank(float64(end))
-			if to-from <= x.Few || s.size == 1 || !x.Short && b.covers(s) {
+			from := x.Rank(float64(first))
+			to := x.Rank(float64(end))
+			isSmall := to-from <= x.Few || s.size == 1
+			if isSmall || (!x.Short && b.covers(s)) {
 				return from == to || yield(from, to)
 			}
 			return visit(s.quarter(0)) && visit(s.quarter(1)) && visit(s.quarter(2)) && visit(s.quarter(3))

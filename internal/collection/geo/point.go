@@ -48,7 +48,8 @@ func (p Point) Geohash() []byte {
 
 // Distance returns the great-circle distance between two points, in meters.
 func Distance(a, b Point) float64 {
-	north, east := math.Sin((b.Lat-a.Lat)*degree/2), math.Sin((b.Lon-a.Lon)*degree/2)
+	north := math.Sin((b.Lat - a.Lat) * degree / 2)
+	east := math.Sin((b.Lon - a.Lon) * degree / 2)
 	haversine := north*north + math.Cos(a.Lat*degree)*math.Cos(b.Lat*degree)*east*east
 	return 2 * earthRadius * math.Asin(math.Sqrt(min(1, haversine)))
 }

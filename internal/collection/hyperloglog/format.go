@@ -62,17 +62,21 @@ func (s *Sketch) Merge(value []byte) error {
 func (s *Sketch) mergeSparse(runs []byte) error {
 	rest := s.ranks[:]
 	for ; len(runs) > 0; runs = runs[1:] {
-		length, rank := int(runs[0]&0x3f), uint8(0)
+		length := int(runs[0] & 0x3f)
+		rank := uint8(0)
 		switch {
 		case runs[0] >= rankRun:
-			length, rank = length%maxRankRun, (runs[0]-rankRun)/maxRankRun+1
+			length %= maxRankRun
+			rank = (runs[0]-rankRun)/maxRankRun + 1
 		case runs[0] >= longZeros:
-			if runs = runs[1:]; len(runs) == 0 {
+			runs = runs[1:]
+			if len(runs) == 0 {
 				return ErrCorrupt
 			}
 			length = length<<8 | int(runs[0])
 		}
-		if length++; length > len(rest) {
+		length++
+		if length > len(rest) {
 			return ErrCorrupt
 		}
 		for i := 0; rank > 0 && i < length; i++ {
@@ -103,7 +107,8 @@ func (s *Sketch) Encode() []byte {
 func (s *Sketch) encodeSparse() (value []byte, fits bool) {
 	value = []byte(sparseHeader)
 	for rest := s.ranks[:]; len(rest) > 0; {
-		rank, length := rest[0], 1
+		rank := rest[0]
+		length := 1
 		for rank == 0 && length+8 <= len(rest) && binary.LittleEndian.Uint64(rest[length:]) == 0 {
 			length += 8
 		}

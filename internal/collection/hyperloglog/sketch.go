@@ -23,7 +23,8 @@ type Sketch struct {
 // Add counts an element, and reports whether that changed the sketch.
 func (s *Sketch) Add(element []byte) bool {
 	hash := murmur64A(element)
-	index, rank := hash%registers, uint8(bits.TrailingZeros64(hash>>indexBits|1<<rankBits)+1)
+	index := hash % registers
+	rank := uint8(bits.TrailingZeros64(hash>>indexBits|1<<rankBits) + 1)
 	if rank <= s.ranks[index] {
 		return false
 	}
@@ -58,7 +59,8 @@ func sigma(x float64) float64 {
 	sum := x
 	for weight, previous := 1.0, -1.0; sum != previous; weight *= 2 {
 		x *= x
-		previous, sum = sum, sum+x*weight
+		previous = sum
+		sum += x * weight
 	}
 	return sum
 }
@@ -71,7 +73,8 @@ func tau(x float64) float64 {
 	sum := 1 - x
 	for weight, previous := 0.5, -1.0; sum != previous; weight /= 2 {
 		x = math.Sqrt(x)
-		previous, sum = sum, sum-(1-x)*(1-x)*weight
+		previous = sum
+		sum -= (1 - x) * (1 - x) * weight
 	}
 	return sum / 3
 }

@@ -27,7 +27,8 @@ func Render(e *kv.Entry) (typeName string, err error) {
 	if err != nil {
 		return "", err
 	}
-	e.Value, e.ContentType = doc, "application/json"
+	e.Value = doc
+	e.ContentType = "application/json"
 	return t.String(), nil
 }
 
@@ -48,12 +49,15 @@ func appendCollection(dst []byte, t collection.Type, value []byte, ttls bool) ([
 	}
 	ttls = ttls && c.HasTTLs()
 	object := t == collection.Hash && !ttls && c.Len() == c.Search(func(e collection.Element) bool { return !fitsObject(e.Name, c.Len()) })
-	separator, end := byte('['), byte(']')
+	separator := byte('[')
+	end := byte(']')
 	if object {
-		separator, end = '{', '}'
+		separator = '{'
+		end = '}'
 	}
 	for _, e := range c.All() {
-		switch dst = append(dst, separator); {
+		dst = append(dst, separator)
+		switch {
 		case object:
 			dst = appendString(append(AppendText(dst, e.Name), ':'), e.Value)
 		case t == collection.Stream:
@@ -86,12 +90,15 @@ const listChunk = 4096
 // may be objects or arrays of pairs. It returns kv.ErrTooLarge if the result exceeds limit bytes.
 func ParseCollection(t collection.Type, doc []byte, limit int) ([]byte, error) {
 	var pending []collection.Element
-	list, size := collection.New(t), 0
+	list := collection.New(t)
+	size := 0
 	err := ParseElements(t, doc, func(e collection.Element) error {
-		if size += 1 + len(e.Name) + len(e.Value); size > limit {
+		size += 1 + len(e.Name) + len(e.Value)
+		if size > limit {
 			return tooLarge(t, limit)
 		}
-		if pending = append(pending, e); t == collection.List && len(pending) > max(listChunk, list.Len()/32) {
+		pending = append(pending, e)
+		if t == collection.List && len(pending) > max(listChunk, list.Len()/32) {
 			list.Splice(list.Len(), list.Len(), pending...)
 			pending = pending[:0]
 		}
@@ -165,8 +172,10 @@ func (d decoder) element(t collection.Type, bracketed bool) (e collection.Elemen
 	if bracketed && !d.consume(json.Delim('[')) {
 		return e, errNotPair
 	}
-	switch e.Name, err = d.string(); {
-	case err != nil:
+	if e.Name, err = d.string(); err != nil {
+		return e, err
+	}
+	switch {
 	case !d.More() && bracketed:
 		err = errNotPair
 	case t == collection.Hash:

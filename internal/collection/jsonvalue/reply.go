@@ -50,9 +50,11 @@ func (r *replyReader) next() token {
 	case err != nil, n < 0, n > len(rest), t.isString() && n+2 > len(rest):
 		r.failed = true
 	case t.marker == '$':
-		t.text, r.rest = rest[:n], rest[n+2:]
+		t.text = rest[:n]
+		r.rest = rest[n+2:]
 	case t.marker == '=':
-		t.text, r.rest = rest[min(n, len("txt:")):n], rest[n+2:]
+		t.text = rest[min(n, len("txt:")):n]
+		r.rest = rest[n+2:]
 	case t.marker == '%':
 		t.children = 2 * n
 	default:
@@ -63,7 +65,8 @@ func (r *replyReader) next() token {
 
 func (r *replyReader) appendValue(dst []byte, depth int) []byte {
 	t := r.next()
-	if r.failed = r.failed || depth >= maxDepth; r.failed {
+	r.failed = r.failed || depth >= maxDepth
+	if r.failed {
 		return dst
 	}
 	switch t.marker {

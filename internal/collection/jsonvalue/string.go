@@ -29,7 +29,8 @@ const (
 
 // fitsObject reports whether name can be a name in an object of size members.
 func fitsObject(name []byte, size int) bool {
-	return utf8.Valid(name) && (size > 1 || string(name) != binaryTag && string(name) != errorTag)
+	looksTagged := size <= 1 && (string(name) == binaryTag || string(name) == errorTag)
+	return utf8.Valid(name) && !looksTagged
 }
 
 // IsText reports whether data is written as a JSON string and not as base64. It must be UTF-8. Above 1 MiB,

@@ -36,7 +36,9 @@ func Decompress(in *bufio.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the header of a compressed Valkey snapshot: %w", err)
 	}
-	version, codec, frame := head[3], head[4], string(head[envelopeSize:])
+	version := head[3]
+	codec := head[4]
+	frame := string(head[envelopeSize:])
 	_, _ = in.Discard(envelopeSize) // it is buffered
 	switch {
 	case version == envelopeVersion && frame == "\x04\x22\x4d\x18":

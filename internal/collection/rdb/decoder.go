@@ -56,9 +56,11 @@ func (d *decoder) emit(e collection.Element) {
 // more reports whether the input has another byte, and buffers it.
 func (d *decoder) more() bool {
 	if d.ok() && d.pos == len(d.buf) {
-		d.sum, d.offset = d.checksum(), d.position()
+		d.sum = d.checksum()
+		d.offset = d.position()
 		n, err := io.ReadAtLeast(d.in, d.buf[:cap(d.buf)], 1)
-		d.buf, d.pos = d.buf[:n], 0
+		d.buf = d.buf[:n]
+		d.pos = 0
 		if !errors.Is(err, io.EOF) {
 			d.err = err
 		}
@@ -187,7 +189,8 @@ func (d *decoder) string() []byte {
 	var stored, size uint64
 	compressed := first == lengthSpecial+specialLZF
 	if compressed {
-		stored, size = d.length(), d.length()
+		stored = d.length()
+		size = d.length()
 	} else {
 		stored = d.lengthFrom(first)
 		size = stored
@@ -228,14 +231,17 @@ func decompress(in []byte, size int) (out []byte, ok bool) {
 			if n > len(in) || n > size-len(out) {
 				return nil, false
 			}
-			out, in = append(out, in[:n]...), in[n:]
+			out = append(out, in[:n]...)
+			in = in[n:]
 			continue
 		}
 		n := control >> 5
 		if n == longMatch && len(in) > 0 {
-			n, in = n+int(in[0]), in[1:]
+			n += int(in[0])
+			in = in[1:]
 		}
-		if n += 2; len(in) == 0 || n > size-len(out) {
+		n += 2
+		if len(in) == 0 || n > size-len(out) {
 			return nil, false
 		}
 		from := len(out) - 1 - (control%literals<<8 | int(in[0]))
@@ -245,7 +251,8 @@ func decompress(in []byte, size int) (out []byte, ok bool) {
 		}
 		for n > 0 { // the match may overlap what it appends
 			match := out[from:min(from+n, len(out))]
-			out, n = append(out, match...), n-len(match)
+			out = append(out, match...)
+			n -= len(match)
 		}
 	}
 	return out, len(out) == size

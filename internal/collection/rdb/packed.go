@@ -26,8 +26,10 @@ const (
 // openPacked reads the block. If the value is rejected, the sequence is empty.
 func (d *decoder) openPacked(name string) (p *packed, ok bool) {
 	p = &packed{d: d, name: name, rest: d.string(), left: -1}
-	if ok = d.ok() && d.rejected == nil; !ok {
-		p.rest, p.nextFunc = nil, func() []byte { return nil }
+	ok = d.ok() && d.rejected == nil
+	if !ok {
+		p.rest = nil
+		p.nextFunc = func() []byte { return nil }
 	}
 	return p, ok
 }
@@ -239,7 +241,8 @@ func (p *packed) ziplistEntry() []byte {
 func (d *decoder) intSet() *packed {
 	p, ok := d.openPacked("intset")
 	if ok {
-		width, count := p.uint(4), p.uint(4)
+		width := p.uint(4)
+		count := p.uint(4)
 		p.check((width == 2 || width == 4 || width == 8) && width*count == uint64(len(p.rest)))
 		p.nextFunc = func() []byte { return p.decimal(width) }
 	}
@@ -254,8 +257,10 @@ func (d *decoder) zipmap() *packed {
 		p.cutEnd()
 		isValue := true
 		p.nextFunc = func() []byte {
-			size, unused := p.shortLength(), uint64(0)
-			if isValue = !isValue; isValue {
+			size := p.shortLength()
+			unused := uint64(0)
+			isValue = !isValue
+			if isValue {
 				unused = p.uint(1)
 			}
 			s := p.take(size)

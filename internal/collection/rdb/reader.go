@@ -113,7 +113,9 @@ func (r *fileReader) read(code byte) {
 	case opSlotInfo:
 		r.skipLengths(3)
 	case opAux:
-		if name, value := string(r.string()), string(r.string()); (name == "aof-base" || name == "aof-preamble") && value == "1" {
+		name := string(r.string())
+		value := string(r.string())
+		if (name == "aof-base" || name == "aof-preamble") && value == "1" {
 			r.isAOF = true
 			r.doubt(ErrAOFBase)
 		}
@@ -164,12 +166,13 @@ func (r *fileReader) deliverModuleData(name, reason string) {
 func (r *fileReader) key(code byte) {
 	value, known := r.value(code)
 	// After this type, Redis and Valkey use the same numbers for different things.
-	if !known || r.valkey && code > typeValkeyHashTTL {
+	if !known || (r.valkey && code > typeValkeyHashTTL) {
 		r.fail("key %.128q has type %d of RDB version %d, which is not supported; unless the file is damaged, "+
 			"delete the key or import the running server, which skips it", r.string(), code, r.version)
 		return
 	}
-	r.next.Key, r.next.Value = r.string(), value
+	r.next.Key = r.string()
+	r.next.Value = value
 	r.deliver(&r.next)
 	if r.next.Value.read != nil {
 		_ = r.next.Value.Read(func(collection.Element) error { return nil }) // r.err has any fatal error
@@ -210,7 +213,9 @@ func Rejected(reason string) Value {
 
 func (r *fileReader) footer() {
 	if r.version >= firstChecksumVersion {
-		if want, stored := r.checksum(), r.littleEndian(8); stored != want && stored != 0 { // 0 is rdbchecksum no
+		want := r.checksum()
+		stored := r.littleEndian(8)
+		if stored != want && stored != 0 { // 0 is rdbchecksum no
 			r.fail("wrong checksum: the file is damaged")
 		}
 	}
@@ -221,13 +226,18 @@ func (r *fileReader) footer() {
 	for len(rest) <= markerSize && r.more() {
 		rest = append(rest, r.byte())
 	}
-	hasCommands := len(rest) > 0 && (rest[0] == '*' || rest[0] == '#')
-	switch _, err := hex.DecodeString(string(rest)); {
-	case !r.ok(), len(rest) == 0, len(rest) == markerSize && err == nil:
-	case hasCommands && r.isAOF: // The caller has accepted ErrAOFBase.
-	case hasCommands:
+	_, err := hex.DecodeString(string(rest))
+	isMarker := len(rest) == markerSize && err == nil
+	if !r.ok() || len(rest) == 0 || isMarker {
+		return
+	}
+	hasCommands := rest[0] == '*' || rest[0] == '#'
+	if hasCommands && r.isAOF { // The caller has accepted ErrAOFBase.
+		return
+	}
+	if hasCommands {
 		r.err = &FormatError{end, "commands follow the snapshot: this is an append-only file (AOF); save an RDB file instead"}
-	default:
+	} else {
 		r.err = &FormatError{end, "unexpected data after the end of the snapshot"}
 	}
 }

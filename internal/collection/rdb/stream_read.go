@@ -39,10 +39,12 @@ func (d *streamDecoder) read() {
 	d.repeat(d.node)
 	p := &d.progress
 	d.length() // the recorded length, which is wrong in some files that Redis loads
-	p.LastID, p.EntriesAdded = d.id(), p.Length
+	p.LastID = d.id()
+	p.EntriesAdded = p.Length
 	if d.code >= typeStream2 {
 		d.id() // of the first entry
-		p.MaxDeletedID, p.EntriesAdded = d.id(), max(int64(d.length()), p.Length)
+		p.MaxDeletedID = d.id()
+		p.EntriesAdded = max(int64(d.length()), p.Length)
 	}
 	d.record(p.Meta)
 	d.repeat(d.group)
@@ -79,7 +81,8 @@ func (d *streamDecoder) node() {
 		if flags&flagDeleted != 0 || !d.ok() {
 			continue
 		}
-		if d.progress.Length++; d.progress.Length == 1 {
+		d.progress.Length++
+		if d.progress.Length == 1 {
 			d.progress.FirstID = id
 		}
 		d.record(stream.NewEntry(id, fields))

@@ -89,7 +89,8 @@ func (s *streamEncoder) add(dst []byte, e collection.Element) ([]byte, error) {
 		if g == nil || g.consumers[string(r.Consumer)] == nil {
 			return dst, fmt.Errorf("%w: the consumer of pending entry %s is missing", collection.ErrInvalid, r.ID)
 		}
-		all, own := &g.pending, &g.consumers[string(r.Consumer)].pending
+		all := &g.pending
+		own := &g.consumers[string(r.Consumer)].pending
 		*all = encodedList{appendLength(appendMillis(appendRawID(all.items, r.ID), r.DeliveredAt), uint64(r.Deliveries)), all.count + 1}
 		*own = encodedList{appendRawID(own.items, r.ID), own.count + 1}
 	case stream.Owner: // only an index
@@ -101,11 +102,14 @@ func (s *streamEncoder) add(dst []byte, e collection.Element) ([]byte, error) {
 
 func (s *streamEncoder) entry(e stream.Entry) {
 	fields := e.Fields()
-	if s.progress.Length++; s.progress.Length == 1 {
+	s.progress.Length++
+	if s.progress.Length == 1 {
 		s.progress.FirstID = e.ID
 	}
-	if s.count++; s.count == 1 {
-		s.master, s.fields = e.ID, fields
+	s.count++
+	if s.count == 1 { // The first entry is the node's master.
+		s.master = e.ID
+		s.fields = fields
 	}
 	same := len(fields) == len(s.fields)
 	for i := 0; same && i < len(fields); i += 2 {
@@ -141,7 +145,8 @@ func (s *streamEncoder) appendNode(dst []byte) []byte {
 	}
 	head.int(0)
 	dst = appendListpack(appendRawID(appendLength(dst, idSize), s.master), &head, &s.entries)
-	s.entries, s.count = listpackWriter{entries: s.entries.entries[:0]}, 0
+	s.entries = listpackWriter{entries: s.entries.entries[:0]}
+	s.count = 0
 	s.nodes++
 	return dst
 }

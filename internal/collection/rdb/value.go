@@ -21,7 +21,8 @@ type Value struct {
 // must be discarded. It may be called once.
 func (v *Value) Read(add func(collection.Element) error) error {
 	read := v.read
-	v.read, v.d.add = nil, add
+	v.read = nil
+	v.d.add = add
 	read(v.d)
 	return cmp.Or(v.d.err, v.d.rejected)
 }

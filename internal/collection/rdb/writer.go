@@ -46,7 +46,8 @@ type summingWriter struct {
 
 // Write implements io.Writer.
 func (w *summingWriter) Write(p []byte) (int, error) {
-	w.sum, w.size = checksum(w.sum, p), w.size+int64(len(p))
+	w.sum = checksum(w.sum, p)
+	w.size += int64(len(p))
 	return w.out.Write(p)
 }
 
@@ -56,7 +57,8 @@ func NewWriter(out io.Writer) *Writer {
 	w := &Writer{out: bufio.NewWriterSize(sum, bufferSize), sum: sum, db: -1}
 	if file, ok := out.(rewritable); ok {
 		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
-			w.file, w.start = file, start
+			w.file = file
+			w.start = start
 		}
 	}
 	_, _ = w.out.Write(fileHeader(streamVersion)) // it fits the buffer
@@ -90,7 +92,8 @@ func (w *Writer) Add(e collection.Element) (err error) {
 func (w *Writer) End(db int, key []byte, expires int64) error {
 	head := w.out.AvailableBuffer()
 	if db != w.db {
-		head, w.db = appendLength(append(head, opSelectDB), uint64(db)), db
+		head = appendLength(append(head, opSelectDB), uint64(db))
+		w.db = db
 	}
 	if expires != 0 {
 		head = appendMillis(append(head, opExpireMillis), expires)
@@ -128,12 +131,14 @@ func (w *Writer) Finish() error {
 
 // raiseVersion rewrites the header, unless the file only allows appending.
 func (w *Writer) raiseVersion() {
-	old, next := fileHeader(streamVersion), fileHeader(fieldTTLVersion)
+	old := fileHeader(streamVersion)
+	next := fileHeader(fieldTTLVersion)
 	if _, err := w.file.WriteAt(next, w.start); err != nil {
 		return
 	}
 	// The checksum is linear, so it changes by that of the difference, which is zero after the header.
-	difference, zeros := checksum(0, old)^checksum(0, next), make([]byte, bufferSize)
+	difference := checksum(0, old) ^ checksum(0, next)
+	zeros := make([]byte, bufferSize)
 	for left := w.sum.size - int64(len(old)); left > 0; left -= bufferSize {
 		difference = checksum(difference, zeros[:min(left, bufferSize)])
 	}

@@ -96,13 +96,17 @@ func (s *Stream) Owners(group []byte) iter.Seq2[[]byte, int] {
 					}
 					count = 0
 				}
-				if name, count, rest.from = o.Consumer, count+1, rest.from+1; count == longRun {
+				name = o.Consumer
+				count++
+				rest.from++
+				if count == longRun {
 					break
 				}
 			}
 			if count == longRun {
 				end := min(max(s.after(prefix(kindOwner, group, name)), rest.from), rest.to) // in bounds even if it is damaged
-				count, rest.from = count+end-rest.from, end
+				count += end - rest.from
+				rest.from = end
 			}
 			if !yield(name, count) {
 				return

@@ -21,14 +21,18 @@ func (s *Stream) Progress() Progress {
 // Advance moves a group past the next entry, which has the given ID.
 func (p *Progress) Advance(g *Group, id ID) {
 	if id != p.LastID && p.counts(g) {
-		g.LastID, g.EntriesRead = id, Increment(g.EntriesRead)
+		g.LastID = id
+		g.EntriesRead = Increment(g.EntriesRead)
 	} else {
 		p.Seek(g, id)
 	}
 }
 
 // Seek moves a group to any ID.
-func (p *Progress) Seek(g *Group, id ID) { g.LastID, g.EntriesRead = id, p.position(id) }
+func (p *Progress) Seek(g *Group, id ID) {
+	g.LastID = id
+	g.EntriesRead = p.position(id)
+}
 
 // counts reports whether exactly the entries after a group's EntriesRead are still to be delivered. Trimming
 // or deleting an unread entry ends that.

@@ -29,7 +29,8 @@ func Open(c *collection.Collection) *Stream {
 	s := &Stream{c: c}
 	if e, ok := s.find(prefix(kindMeta)); ok {
 		stored := decodeMeta(e)
-		s.Meta, s.stored = stored, &stored
+		s.Meta = stored
+		s.stored = &stored
 	}
 	return s
 }
@@ -63,7 +64,8 @@ func (s *Stream) Flush() {
 	var put []collection.Element
 	var deleted [][]byte
 	if meta := s.Meta; s.stored == nil || *s.stored != meta {
-		put, s.stored = append(put, meta.Element()), &meta
+		put = append(put, meta.Element())
+		s.stored = &meta
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.changes)) {
 		if e := s.changes[name]; e != nil {
@@ -177,7 +179,8 @@ func (s *Stream) Entry(id ID) (Entry, bool) {
 // Add immediately appends an entry, whose ID must be greater than LastID.
 func (s *Stream) Add(e Entry) {
 	s.c.Put(collection.Always, e.Element())
-	s.LastID, s.EntriesAdded = e.ID, Increment(s.EntriesAdded)
+	s.LastID = e.ID
+	s.EntriesAdded = Increment(s.EntriesAdded)
 }
 
 // Delete immediately removes entries, and returns how many existed.

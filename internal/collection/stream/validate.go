@@ -40,7 +40,8 @@ func Check(r Record) error {
 // Validate returns an error unless elements, in any order and with distinct names, are a whole and
 // consistent stream. A Stream does not panic on others, but its results may contradict each other.
 func Validate(elements []collection.Element) error {
-	byName, entries := make(map[string]collection.Element, len(elements)), 0
+	byName := make(map[string]collection.Element, len(elements))
+	entries := 0
 	for _, e := range elements {
 		byName[string(e.Name)] = e
 		if bytes.HasPrefix(e.Name, prefix(kindEntry)) {
