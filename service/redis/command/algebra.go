@@ -53,7 +53,8 @@ func openOperands(ks Keyspace, keys [][]byte, types ...collection.Type) ([]opera
 			return nil, err
 		}
 		if !o.Paged() { // pages are accounted for as they are read
-			members, size = members+int64(o.Len()), size+int64(o.Size())
+			members += int64(o.Len())
+			size += int64(o.Size())
 		}
 		if err := reserve(ks, members, size); err != nil {
 			return nil, err
@@ -115,10 +116,13 @@ func (op setOperator) filter(operands []operand, aggregate func(a, b float64) fl
 	const firstBatch, maxBatch, maxBatchBytes = 64, 4096, 1 << 20
 	return func(yield func(collection.Element) bool) {
 		var batch []collection.Element
-		first, limit, size := &operands[0], firstBatch, 0
+		first := &operands[0]
+		limit := firstBatch
+		size := 0
 		for i, e := range first.All() {
 			e.Score = first.weigh(e)
-			batch, size = append(batch, e), size+len(e.Name)
+			batch = append(batch, e)
+			size += len(e.Name)
 			if full := first.Paged() && (len(batch) == limit || size > maxBatchBytes); !full && i < first.Len()-1 {
 				continue
 			}
@@ -130,7 +134,9 @@ func (op setOperator) filter(operands []operand, aggregate func(a, b float64) fl
 					return
 				}
 			}
-			batch, limit, size = batch[:0], min(2*limit, maxBatch), 0
+			batch = batch[:0]
+			limit = min(2*limit, maxBatch)
+			size = 0
 		}
 	}
 }
@@ -139,7 +145,8 @@ func (op setOperator) filter(operands []operand, aggregate func(a, b float64) fl
 func (op setOperator) sift(members []collection.Element, other *operand, aggregate func(a, b float64) float64) []collection.Element {
 	found := make([]bool, len(members))
 	for i, e := range other.GetAll(collection.Names(members)) {
-		found[i], members[i].Score = true, aggregate(members[i].Score, other.weigh(e))
+		found[i] = true
+		members[i].Score = aggregate(members[i].Score, other.weigh(e))
 	}
 	kept := members[:0]
 	for i, e := range members {
@@ -154,7 +161,8 @@ func (op setOperator) sift(members []collection.Element, other *operand, aggrega
 func countCommon(operands []operand, limit int64) (count int64) {
 	sortBySize(operands)
 	for range intersection.filter(operands, addScores) {
-		if count++; count == limit {
+		count++
+		if count == limit {
 			break
 		}
 	}
@@ -265,7 +273,8 @@ func (op setOperator) applySorted(ks Keyspace, command string, args [][]byte, st
 			}
 		case op != difference && len(args) > 1 && isOption(args[0], "AGGREGATE"):
 			args = args[1:]
-			if aggregate = aggregates[strings.ToUpper(string(args[0]))]; aggregate == nil {
+			aggregate = aggregates[strings.ToUpper(string(args[0]))]
+			if aggregate == nil {
 				return nil, false, ErrSyntax
 			}
 		case !store && isOption(args[0], "WITHSCORES"):

@@ -34,7 +34,8 @@ func Functions() map[string]kv.Func { return functionsWithin(nil, defaultLimit) 
 
 // functionsWithin returns the functions under a limit.
 func functionsWithin(bus *notify.Bus, l limit) map[string]kv.Func {
-	functions, reclaim := scriptFunctions(bus, l), reclaimCommand()
+	functions := scriptFunctions(bus, l)
+	reclaim := reclaimCommand()
 	functions[reclaim.function] = onRegister(bus, l, reclaim.apply)
 	x := newKeyExecutor()
 	for _, cmd := range x.commands.ByName {
@@ -211,7 +212,8 @@ func (r *register) Random(n int) int {
 	if r.random == nil {
 		var version, contents uint64
 		if r.entry != nil {
-			version, contents = r.entry.Version.Time, uint64(crc32.ChecksumIEEE(r.entry.Value))
+			version = r.entry.Version.Time
+			contents = uint64(crc32.ChecksumIEEE(r.entry.Value))
 		}
 		r.random = rand.New(rand.NewPCG(uint64(r.now)^contents<<32, version))
 	}
@@ -222,7 +224,8 @@ func (r *register) Set(key []byte, e kv.Entry) {
 	if r.log != nil {
 		r.log.wrote(r.log.db.Key(key), r.entry, &e, r.now)
 	}
-	r.entry, r.wasSet = &e, true
+	r.entry = &e
+	r.wasSet = true
 	r.written += int64(len(e.Value))
 	if !e.Live(r.now) {
 		r.entry = nil

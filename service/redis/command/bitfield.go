@@ -23,25 +23,27 @@ func parseFields(args [][]byte) (fields []field, err error) {
 	overflow := "WRAP"
 	for len(args) > 0 {
 		f := field{verb: strings.ToUpper(string(args[0])), overflow: overflow}
-		switch {
-		case f.verb == "OVERFLOW" && len(args) >= 2:
+		if f.verb == "OVERFLOW" && len(args) >= 2 {
 			overflow = strings.ToUpper(string(args[1]))
 			if overflow != "WRAP" && overflow != "SAT" && overflow != "FAIL" {
 				return nil, resp.Error("ERR Invalid OVERFLOW type specified")
 			}
 			args = args[2:]
 			continue
-		case f.verb == "GET" && len(args) >= 3, (f.verb == "SET" || f.verb == "INCRBY") && len(args) >= 4:
-		default:
+		}
+		isRead := f.verb == "GET" && len(args) >= 3
+		isWrite := (f.verb == "SET" || f.verb == "INCRBY") && len(args) >= 4
+		if !isRead && !isWrite {
 			return nil, ErrSyntax
 		}
 		kind := args[1]
-		if len(kind) < 2 || kind[0] != 'i' && kind[0] != 'u' {
+		if len(kind) < 2 || (kind[0] != 'i' && kind[0] != 'u') {
 			return nil, errFieldType
 		}
 		f.signed = kind[0] == 'i'
 		f.width, err = ParseInt(kind[1:])
-		if err != nil || f.width < 1 || f.width > 64 || f.width == 64 && !f.signed {
+		tooWide := f.width > 64 || (f.width == 64 && !f.signed)
+		if err != nil || f.width < 1 || tooWide {
 			return nil, errFieldType
 		}
 		if f.at, err = parseBit(args[2], f.width); err != nil {
@@ -94,7 +96,8 @@ func (f *field) put(value []byte, n int64) {
 // next returns the field's value after a SET or INCRBY, given its old value. It returns false if the result is
 // out of range and the overflow mode is FAIL.
 func (f *field) next(was int64) (int64, bool) {
-	low, high := int64(0), int64(1)<<(f.width-1)-1
+	low := int64(0)
+	high := int64(1)<<(f.width-1) - 1
 	if f.signed {
 		low = -high - 1
 	} else {
@@ -107,7 +110,7 @@ func (f *field) next(was int64) (int64, bool) {
 		under = f.n < 0 && uint64(-f.n) > uint64(was-low)
 		to += was
 	} else {
-		over = f.n > high || !f.signed && f.n < 0 // An unsigned field treats a negative number as a very large one.
+		over = f.n > high || (!f.signed && f.n < 0) // An unsigned field treats a negative number as a very large one.
 		under = f.signed && f.n < low
 	}
 	switch {

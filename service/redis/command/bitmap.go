@@ -33,7 +33,8 @@ const maxBit = 1<<32 - 1
 func parseBit(text []byte, width int64) (int64, error) {
 	times := int64(1)
 	if width > 0 && len(text) > 0 && text[0] == '#' {
-		times, text = width, text[1:]
+		times = width
+		text = text[1:]
 	}
 	n, err := ParseInt(text)
 	if err != nil || n < 0 || n > maxBit/times {
@@ -108,7 +109,8 @@ func setBits(ks Keyspace, key []byte, old *kv.Entry, value []byte) {
 // bitRange parses the arguments [start [end [BYTE|BIT]]], and returns the range of bits [from, to) that they
 // select in value. The function within explains ordered.
 func bitRange(value []byte, args [][]byte, ordered bool) (from, to int64, err error) {
-	first, last := int64(0), int64(-1)
+	first := int64(0)
+	last := int64(-1)
 	if len(args) > 0 {
 		if first, err = ParseInt(args[0]); err != nil {
 			return 0, 0, err
@@ -202,7 +204,9 @@ func bitPos(ks Keyspace, args [][]byte) resp.Value {
 
 // bitOp handles BITOP operation destination key [key...].
 func bitOp(ks Keyspace, args [][]byte) resp.Value {
-	op, to, sources := strings.ToUpper(string(args[1])), args[2], args[3:]
+	op := strings.ToUpper(string(args[1]))
+	to := args[2]
+	sources := args[3:]
 	switch {
 	case op != "AND" && op != "OR" && op != "XOR" && op != "NOT":
 		return resp.Fail(ErrSyntax)

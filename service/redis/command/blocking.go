@@ -69,8 +69,10 @@ func blocking(name string, arity int, keys Keys, parse blockingParser, summary s
 func (p *blockingPop) run(ks Keyspace, args [][]byte) resp.Value {
 	for _, key := range p.keys {
 		source, err := open(ks, key, p.typ)
+		if isWrongType(err) && woken(ks) {
+			continue
+		}
 		switch {
-		case isWrongType(err) && woken(ks):
 		case err != nil:
 			return resp.Fail(err)
 		case source.Len() > 0:

@@ -33,7 +33,8 @@ func parseCursorOptions(t collection.Type, args [][]byte) (o cursorOptions, err 
 		case t == collection.Hash && isOption(args[0], "NOVALUES"), t == collection.SortedSet && isOption(args[0], "NOSCORES"):
 			o.namesOnly = true
 		case len(args) > 1 && isOption(args[0], "MATCH"):
-			o.pattern, args = args[1], args[1:]
+			o.pattern = args[1]
+			args = args[1:]
 		case len(args) > 1 && isOption(args[0], "COUNT"):
 			if o.count, err = ParseInt(args[1]); err == nil && o.count < 1 {
 				err = ErrSyntax
@@ -103,7 +104,8 @@ func (o *object) smallScanReply(cursor uint64, pattern []byte, parts []projectio
 
 // scanReply returns the cursor and the given parts of each element of a page.
 func scanReply(page *memberList, next uint64, parts []projection) resp.Value {
-	cursor, count := strconv.AppendUint(nil, next%cursorEnd, 10), page.len()*len(parts)
+	cursor := strconv.AppendUint(nil, next%cursorEnd, 10)
+	count := page.len() * len(parts)
 	return buildReply(&page.meter, page.bytes+(3+count)*framingBytes, func(b *resp.Builder) {
 		b.Array(2)
 		b.Bulk(cursor)

@@ -34,7 +34,8 @@ type destinationParser func(selected namespace.ID, args [][]byte) (destination, 
 
 // copyDestination parses COPY source destination [DB db] [REPLACE].
 func copyDestination(selected namespace.ID, args [][]byte) (to destination, err error) {
-	to.db, to.key = selected, args[2]
+	to.db = selected
+	to.key = args[2]
 	for rest := args[3:]; len(rest) > 0 && err == nil; rest = rest[1:] {
 		switch option := strings.ToUpper(string(rest[0])); {
 		case option == "REPLACE":
@@ -69,7 +70,8 @@ func moveKey(ks Keyspace, args [][]byte) resp.Value {
 }
 
 func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSource bool) resp.Value {
-	selected, target := namespace.Internal, ks // a number that no client can give
+	selected := namespace.Internal // a number that no client can give
+	target := ks
 	v := ks.transaction()
 	if v != nil {
 		selected = v.db
@@ -86,7 +88,7 @@ func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSour
 		return resp.Fail(resp.Error("ERR another database is not available here"))
 	}
 	source := ks.Get(args[1])
-	if source == nil || !to.replace && target.Get(to.key) != nil {
+	if source == nil || (!to.replace && target.Get(to.key) != nil) {
 		return resp.Int(0)
 	}
 	if deleteSource {

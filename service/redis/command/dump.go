@@ -83,7 +83,10 @@ func parseDump(ks Keyspace, payload []byte) (*kv.Entry, error) {
 		return &kv.Entry{Value: elements[0].Name}, nil
 	}
 	inline, err := collection.Encode(value.Type, elements)
-	if err != nil || value.Type == collection.Stream && stream.Validate(elements) != nil {
+	if err != nil {
+		return nil, errDumpFormat
+	}
+	if value.Type == collection.Stream && stream.Validate(elements) != nil {
 		return nil, errDumpFormat
 	}
 	c, err := collection.Open(value.Type, inline)

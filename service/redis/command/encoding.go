@@ -66,7 +66,8 @@ func notInteger(e collection.Element) bool {
 
 // compareIntegers orders names that are integers in canonical form.
 func compareIntegers(a, b collection.Element) int {
-	x, y := a.Name, b.Name
+	x := a.Name
+	y := b.Name
 	switch {
 	case x[0] == '-' && y[0] == '-':
 		x, y = y, x

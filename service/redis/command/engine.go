@@ -125,7 +125,8 @@ type host struct {
 
 // run writes the job's answer to out. The budget must have a Meter.
 func (h *host) run(budget *script.Budget) error {
-	h.meter, h.log = budget.Meter, newEventLog(h.engine.Notifications, 0)
+	h.meter = budget.Meter
+	h.log = newEventLog(h.engine.Notifications, 0)
 	if h.view != nil {
 		h.view.log = h.log
 	}
@@ -165,7 +166,8 @@ func (h *host) run(budget *script.Budget) error {
 // takeEvents moves the keyspace events so far to the messages.
 func (h *host) takeEvents() {
 	if h.log != nil {
-		h.messages, h.log.Messages = append(h.messages, h.log.Messages...), nil
+		h.messages = append(h.messages, h.log.Messages...)
+		h.log.Messages = nil
 	}
 }
 
@@ -177,7 +179,9 @@ func (h *host) messageBytes() int {
 }
 
 func (h *host) runStep(s Step, seed uint32, budget *script.Budget) (resp.Value, error) {
-	h.db, h.kind, h.micros = s.DB, s.Kind, 0
+	h.db = s.DB
+	h.kind = s.Kind
+	h.micros = 0
 	switch s.Kind {
 	case StepError:
 		return resp.Fail(resp.Error(s.Args[0])), nil
@@ -347,7 +351,8 @@ func (h *host) time([][]byte) resp.Value {
 		now = h.view.Now()
 	}
 	for h.micros == 0 {
-		last, next := h.engine.lastMicros.Load(), now*1000+time.Now().UnixMicro()%1000
+		last := h.engine.lastMicros.Load()
+		next := now*1000 + time.Now().UnixMicro()%1000
 		if last >= next && last < next+second { // otherwise the clock has advanced, or was set back
 			next = last + 1
 		}

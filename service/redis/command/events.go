@@ -100,7 +100,8 @@ func (c *Command) call(ks Keyspace, args [][]byte) resp.Value {
 	if l.Wanted&notify.Miss != 0 {
 		missing = slices.DeleteFunc(c.lookups(args), func(key []byte) bool { return ks.Get(key) != nil })
 	}
-	l.writes, l.notes = l.writes[:0], l.notes[:0]
+	l.writes = l.writes[:0]
+	l.notes = l.notes[:0]
 	reply := c.Run(ks, args)
 	if reply.Err() != nil {
 		return reply
@@ -166,7 +167,8 @@ func (l *eventLog) derive(c *Command, args [][]byte, now int64) {
 	if !renamed {
 		name = strings.Replace(c.Name, "|", "-", 1)
 	}
-	first, last := l.writes[0], l.writes[len(l.writes)-1]
+	first := l.writes[0]
+	last := l.writes[len(l.writes)-1]
 	switch c.Name {
 	case "set", "setex", "psetex":
 		l.emit(write{key: first.key, created: first.created}, notify.String, "set")

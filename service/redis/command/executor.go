@@ -28,9 +28,11 @@ const (
 // AddNotifying adds to a configuration what runs commands at the executor. The commands return the keyspace
 // events that bus wants, or none if it is nil. The caller fills in the result before the first job.
 func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
-	engine, reclaim := NewEngine(), reclaimCommand()
+	engine := NewEngine()
+	reclaim := reclaimCommand()
 	cfg.Bounded = functionsWithin(bus, coordinatorLimit)
-	cfg.Changes[reclaim.function], cfg.Shrinks[reclaim.function] = reclaim.change(bus), true
+	cfg.Changes[reclaim.function] = reclaim.change(bus)
+	cfg.Shrinks[reclaim.function] = true
 	engine.Notifications = bus
 	cfg.Bounded[scriptFunction] = func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
 		return engine.apply(coordinatorLimit, old, args, now)
@@ -86,7 +88,8 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 		"hgetdel", "hgetex", "hpersist", "hexpire", "hpexpire", "hexpireat", "hpexpireat"} {
 		cfg.Shrinks[exec.commands.ByName[name].function] = true
 	}
-	cfg.Shrinks[execFunction], cfg.Shrinks[scriptFunction] = true, true
+	cfg.Shrinks[execFunction] = true
+	cfg.Shrinks[scriptFunction] = true
 	cfg.Adds = map[string]bool{}
 	for _, name := range [...]string{"lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "hset", "hmset", "hsetnx", "sadd", "zadd", "xadd"} {
 		cfg.Adds[exec.commands.ByName[name].function] = true
@@ -121,7 +124,8 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 		}
 	}
 	run := func(budget script.Budget, limit time.Duration) (*answerWriter, error) {
-		budget.Deadline, budget.Meter = time.Now().Add(timelimit.Of(limit)), tx
+		budget.Deadline = time.Now().Add(timelimit.Of(limit))
+		budget.Meter = tx
 		for {
 			h := &host{engine: e, job: j, declared: j.declaredStoredKeys(), discards: discards, view: &view{tx: tx, grant: j.Grant}}
 			if err := h.run(&budget); err != nil || !h.contradicted() {

@@ -77,6 +77,19 @@ func setExpiry(ks Keyspace, key []byte, e *kv.Entry, expires int64) {
 	ks.Set(key, next)
 }
 
+// expiryCondition holds the options NX, XX, GT and LT of the EXPIRE and HEXPIRE families.
+type expiryCondition struct{ nx, xx, gt, lt bool }
+
+// forbids reports whether the options rule out replacing the old expiry, which is 0 for none, with the next.
+func (c expiryCondition) forbids(next, old int64) bool {
+	if old == 0 {
+		return c.xx || c.gt
+	}
+	failsGT := c.gt && next <= old
+	failsLT := c.lt && next >= old
+	return c.nx || failsGT || failsLT
+}
+
 // expire returns the handler of a command in the EXPIRE family. unit is the equivalent option of SET: EX, PX,
 // EXAT or PXAT.
 func expire(command, unit string) Handler {
@@ -114,8 +127,8 @@ func expire(command, unit string) Handler {
 		if old == nil {
 			return resp.Int(0)
 		}
-		before := collection.KeyExpiry(old)
-		if had := before != 0; nx && had || xx && !had || gt && (!had || at <= before) || lt && had && at >= before {
+		condition := expiryCondition{nx: nx, xx: xx, gt: gt, lt: lt}
+		if condition.forbids(at, collection.KeyExpiry(old)) {
 			return resp.Int(0)
 		}
 		if at <= ks.Now() {

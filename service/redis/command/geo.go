@@ -72,7 +72,8 @@ func geoAdd(ks Keyspace, args [][]byte) resp.Value {
 	for len(rest) > 0 && (isOption(rest[0], "NX") || isOption(rest[0], "XX") || isOption(rest[0], "CH")) && o.enable(rest[0]) {
 		rest = rest[1:]
 	}
-	if len(rest) == 0 || len(rest)%3 != 0 || o.nx && o.xx {
+	contradictory := o.nx && o.xx
+	if len(rest) == 0 || len(rest)%3 != 0 || contradictory {
 		return resp.Fail(ErrSyntax)
 	}
 	members := make([]collection.Element, 0, usualElements)
@@ -88,7 +89,8 @@ func geoAdd(ks Keyspace, args [][]byte) resp.Value {
 
 // geoDist is GEODIST key member member [unit].
 func geoDist(ks Keyspace, args [][]byte) resp.Value {
-	unit, err := 1.0, error(nil)
+	unit := 1.0
+	var err error
 	switch {
 	case len(args) > 5:
 		err = ErrSyntax

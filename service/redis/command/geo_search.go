@@ -40,7 +40,8 @@ type geoArea struct {
 
 func (a *geoArea) parseCenter(args [][]byte) (err error) {
 	if len(args) == 1 {
-		a.member, a.fromMember = args[0], true
+		a.member = args[0]
+		a.fromMember = true
 		return nil
 	}
 	a.Center, err = parsePoint(args)
@@ -50,9 +51,13 @@ func (a *geoArea) parseCenter(args [][]byte) (err error) {
 
 // parseShape reads a radius, or a width and a height, and then a unit.
 func (a *geoArea) parseShape(args [][]byte) (err error) {
-	names, negative := []resp.Error{"radius"}, resp.Error("ERR radius cannot be negative")
-	if a.Box, a.circle = len(args) == 3, len(args) == 2; a.Box {
-		names, negative = []resp.Error{"width", "height"}, "ERR height or width cannot be negative"
+	names := []resp.Error{"radius"}
+	negative := resp.Error("ERR radius cannot be negative")
+	a.Box = len(args) == 3
+	a.circle = len(args) == 2
+	if a.Box {
+		names = []resp.Error{"width", "height"}
+		negative = "ERR height or width cannot be negative"
 	}
 	var sizes [2]float64
 	for i, name := range names {
@@ -64,7 +69,9 @@ func (a *geoArea) parseShape(args [][]byte) (err error) {
 		return negative
 	}
 	a.unit, err = parseUnit(args[len(names)])
-	a.Radius, a.Width, a.Height = sizes[0]*a.unit, sizes[0]*a.unit, sizes[1]*a.unit
+	a.Radius = sizes[0] * a.unit
+	a.Width = sizes[0] * a.unit
+	a.Height = sizes[1] * a.unit
 	return err
 }
 
@@ -108,7 +115,9 @@ func (q *geoQuery) parseOption(s geoSyntax, option []byte, rest [][]byte) (opera
 	case s.center == 0:
 		return q.geoArea.parseOption(option, rest)
 	case s.stores && len(rest) > 0 && (storeDist || isOption(option, "STORE")):
-		q.stores, q.store, q.storeDist = true, rest[0], storeDist
+		q.stores = true
+		q.store = rest[0]
+		q.storeDist = storeDist
 		return 1, nil
 	default:
 		return 0, ErrSyntax
@@ -125,21 +134,27 @@ func (s geoSyntax) source() int {
 }
 
 func (s geoSyntax) parse(args [][]byte) (q geoQuery, err error) {
-	name, rest := resp.Error("GEOSEARCH"), args[s.source()+1:]
+	name := resp.Error("GEOSEARCH")
+	rest := args[s.source()+1:]
 	switch {
 	case s.center > 0:
 		name = "STORE option in GEORADIUS"
-		err, rest = cmp.Or(q.parseCenter(rest[:s.center]), q.parseShape(rest[s.center:s.center+2])), rest[s.center+2:]
+		err = cmp.Or(q.parseCenter(rest[:s.center]), q.parseShape(rest[s.center:s.center+2]))
+		rest = rest[s.center+2:]
 	case s.stores:
-		name, q.stores, q.store = "GEOSEARCHSTORE", true, args[1]
+		name = "GEOSEARCHSTORE"
+		q.stores = true
+		q.store = args[1]
 	}
 	for len(rest) > 0 && err == nil {
 		var operands int
 		operands, err = q.parseOption(s, rest[0], rest[1:])
 		rest = rest[1+operands:]
 	}
+	if err != nil {
+		return q, err
+	}
 	switch {
-	case err != nil:
 	case q.stores && (q.withDist || q.withHash || q.withCoord):
 		err = "ERR " + name + " is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 	case !q.fromMember && !q.fromPoint:
@@ -199,14 +214,16 @@ func (q *geoQuery) find(zset *object) (found []geoMatch) {
 	if zset.Paged() {
 		x.Few = fewInPages
 	}
-	m, metered := meter{ks: zset.ks}, 0
+	m := meter{ks: zset.ks}
+	metered := 0
 	for from, to := range q.Candidates(x) {
 		for e := range zset.Range(from, to) {
 			distance, ok := q.Contains(geo.FromScore(e.Score))
 			if !ok {
 				continue
 			}
-			if found = append(found, geoMatch{e, distance / q.unit}); len(found) > metered || len(e.Name) > elementBytes {
+			found = append(found, geoMatch{e, distance / q.unit})
+			if len(found) > metered || len(e.Name) > elementBytes {
 				m.add(matchCost, len(e.Name))
 				metered = max(metered, len(found))
 			}

@@ -103,7 +103,8 @@ func hIncrByFloat(ks Keyspace, args [][]byte) resp.Value {
 	sum := new(big.Float)
 	old, found := hash.Get(args[2])
 	if found {
-		if sum = parseFloat(old.Value); sum == nil {
+		sum = parseFloat(old.Value)
+		if sum == nil {
 			return resp.Fail(resp.Error("ERR hash value is not a float"))
 		}
 	}

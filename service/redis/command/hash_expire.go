@@ -141,16 +141,15 @@ func hExpire(command, unit string) Handler {
 		if err != nil {
 			return resp.Value{}, err
 		}
-		condition := strings.ToUpper(string(args[1]))
+		option := strings.ToUpper(string(args[1]))
+		condition := expiryCondition{nx: option == "NX", xx: option == "XX", gt: option == "GT", lt: option == "LT"}
 		args = args[1:]
-		if slices.Contains([]string{"NX", "XX", "GT", "LT"}, condition) {
+		if slices.Contains([]string{"NX", "XX", "GT", "LT"}, option) {
 			args = args[1:]
 		}
 		const badCount = resp.Error("ERR Parameter `numFields` should be greater than 0")
 		return hash.editFields(args, badCount, resp.Int(noField), func(e *collection.Element) resp.Value {
-			had := e.Expires != 0
-			if condition == "NX" && had || condition == "XX" && !had ||
-				condition == "GT" && (!had || at <= e.Expires) || condition == "LT" && had && at >= e.Expires {
+			if condition.forbids(at, e.Expires) {
 				return resp.Int(fieldUnchanged)
 			}
 			e.Expires = at
@@ -237,7 +236,8 @@ func parseHSetEx(args [][]byte, now int64) (c hSetExCall, err error) {
 		case len(args) == 1:
 			err = resp.Error("ERR missing expire time")
 		default:
-			c.expiry, args = option, args[1:]
+			c.expiry = option
+			args = args[1:]
 			c.expires, err = parseFieldExpiry("hsetex", option, args[0], now)
 		}
 	}
@@ -272,7 +272,8 @@ func hSetEx(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	names, found := collection.Names(c.fields), 0
+	names := collection.Names(c.fields)
+	found := 0
 	if c.condition != "" || c.expiry == "KEEPTTL" {
 		for i, old := range hash.GetAll(names) {
 			found++

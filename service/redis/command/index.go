@@ -151,18 +151,23 @@ func (x *Index[R]) Find(args [][]byte) (R, error) {
 	name := appendLower(space[:0], args[0])
 	row, found := x.ByName[string(name)]
 	// A command with keys is no container, which saves it the second lookup.
-	if (!found || len(args) > 1 && row.spec().Keys.First == 0) && len(x.Subcommands[string(name)]) > 0 {
+	mayBeContainer := !found || (len(args) > 1 && row.spec().Keys.First == 0)
+	if mayBeContainer && len(x.Subcommands[string(name)]) > 0 {
 		if len(args) == 1 {
 			return none, ArityError(string(name))
 		}
-		if row, found = x.ByName[string(appendLower(append(name, '|'), args[1]))]; !found {
+		row, found = x.ByName[string(appendLower(append(name, '|'), args[1]))]
+		if !found {
 			return none, resp.Error(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try %s HELP.", args[1], strings.ToUpper(string(name))))
 		}
 	}
 	if !found || bytes.IndexByte(args[0], '|') >= 0 {
 		return none, unknown(args)
 	}
-	if s := row.spec(); s.Arity > 0 && len(args) != s.Arity || len(args) < -s.Arity {
+	s := row.spec()
+	missesExactCount := s.Arity > 0 && len(args) != s.Arity
+	missesMinimum := len(args) < -s.Arity
+	if missesExactCount || missesMinimum {
 		return none, ArityError(s.Name)
 	}
 	return row, nil

@@ -51,7 +51,7 @@ func parseScoreBoundary(text []byte, upper bool) (boundary, error) {
 		return nil, resp.Error("ERR min or max is not a float")
 	}
 	return func(c collection.Collection) int {
-		return c.SearchScore(func(score float64) bool { return score > limit || score == limit && exclusive == upper })
+		return c.SearchScore(func(score float64) bool { return score > limit || (score == limit && exclusive == upper) })
 	}, nil
 }
 
@@ -64,11 +64,12 @@ func parseLexBoundary(text []byte, upper bool) (boundary, error) {
 	case len(text) == 0, text[0] != '(' && text[0] != '[':
 		return nil, resp.Error("ERR min or max not valid string range item")
 	}
-	limit, exclusive := text[1:], text[0] == '('
+	limit := text[1:]
+	exclusive := text[0] == '('
 	return func(c collection.Collection) int {
 		return c.Search(func(e collection.Element) bool {
 			order := bytes.Compare(e.Name, limit)
-			return order > 0 || order == 0 && exclusive == upper
+			return order > 0 || (order == 0 && exclusive == upper)
 		})
 	}, nil
 }

@@ -99,8 +99,10 @@ func (j *Job) addGroups(groups *txn.Groups) {
 			return
 		}
 	}
+	if declared {
+		return
+	}
 	switch {
-	case declared:
 	case j.Key != nil:
 		groups.Add(txn.GroupOf(namespace.Split(j.Key)))
 	case len(j.Steps) > 0:
@@ -216,11 +218,13 @@ func decodeJob(args [][]byte) (*Job, error) {
 			j.Slots = keyhash.SlotRange{Index: d.Int(), Parts: d.Int()}
 			continue
 		}
-		db, n := d.Uint(), d.Int()
+		db := d.Uint()
+		n := d.Int()
 		if !kind.accepts(n) || n > len(args) || db >= namespace.Databases {
 			return nil, errJobFormat
 		}
-		j.Steps, args = append(j.Steps, Step{kind, namespace.ID(db), args[:n:n]}), args[n:]
+		j.Steps = append(j.Steps, Step{kind, namespace.ID(db), args[:n:n]})
+		args = args[n:]
 	}
 	if d.Err() != nil {
 		return nil, errJobFormat

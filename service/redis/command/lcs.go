@@ -40,7 +40,8 @@ func parseLCS(args [][]byte) (o lcsOptions, err error) {
 }
 
 func lcs(ks Keyspace, args [][]byte) resp.Value {
-	first, second := ks.Get(args[1]), ks.Get(args[2])
+	first := ks.Get(args[1])
+	second := ks.Get(args[2])
 	if notString(first) || notString(second) {
 		return resp.Fail(resp.Error("ERR The specified keys must contain string values"))
 	}
@@ -48,7 +49,8 @@ func lcs(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	a, b := valueOf(first), valueOf(second)
+	a := valueOf(first)
+	b := valueOf(second)
 	size := 4 * (len(a) + 1) * (len(b) + 1)
 	if size > maxString {
 		return resp.Fail(resp.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"))
@@ -92,7 +94,8 @@ func commonLengths(a, b []byte) []uint32 {
 	width := len(b) + 1
 	table := make([]uint32, (len(a)+1)*width)
 	for i := range a {
-		above, row := table[i*width:(i+1)*width], table[(i+1)*width:(i+2)*width]
+		above := table[i*width : (i+1)*width]
+		row := table[(i+1)*width : (i+2)*width]
 		for j := range b {
 			if a[i] == b[j] {
 				row[j+1] = above[j] + 1
@@ -111,7 +114,8 @@ type matching struct{ a, b, length int }
 // several subsequences are equally long, it picks the same one as Redis.
 func commonRuns(a, b []byte, table []uint32) (runs []matching) {
 	width := len(b) + 1
-	i, j := len(a), len(b)
+	i := len(a)
+	j := len(b)
 	for i > 0 && j > 0 {
 		length := 0
 		for ; i > 0 && j > 0 && a[i-1] == b[j-1]; i, j = i-1, j-1 {

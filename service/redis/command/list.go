@@ -35,7 +35,8 @@ func listCommands() []Command {
 
 // push adds items to one end of a list, one after the other.
 func (o *object) push(end side, items ...[]byte) {
-	elements, at := appendNames(make([]collection.Element, 0, usualElements), items), o.Len()
+	elements := appendNames(make([]collection.Element, 0, usualElements), items)
+	at := o.Len()
 	if end == head {
 		at = 0
 		slices.Reverse(elements)
@@ -211,7 +212,8 @@ func lRem(ks Keyspace, args [][]byte) resp.Value {
 	}
 	var indexes []int
 	for index := range list.Occurrences(args[3], count < 0, list.Len()) {
-		if indexes = append(indexes, index); int64(len(indexes)) == max(count, -count) {
+		indexes = append(indexes, index)
+		if int64(len(indexes)) == max(count, -count) {
 			break
 		}
 	}
@@ -257,16 +259,19 @@ func lPos(ks Keyspace, args [][]byte) resp.Value {
 		return resp.Fail(err)
 	}
 	var found []resp.Value
-	skip, m := max(o.rank, -o.rank)-1, meter{ks: ks}
+	skip := max(o.rank, -o.rank) - 1
+	m := meter{ks: ks}
 	for index := range list.Occurrences(args[2], o.rank < 0, atMost(cmp.Or(o.maxLen, math.MaxInt64), list.Len())) {
-		if skip--; skip >= 0 {
+		skip--
+		if skip >= 0 {
 			continue
 		}
 		m.add(1, 0)
 		if o.count < 0 {
 			return resp.Int(index)
 		}
-		if found = append(found, resp.Int(index)); int64(len(found)) == o.count {
+		found = append(found, resp.Int(index))
+		if int64(len(found)) == o.count {
 			break
 		}
 	}

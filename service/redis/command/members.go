@@ -166,7 +166,8 @@ func (l *memberList) sort() {
 		if a.score != b.score {
 			return cmp.Compare(a.score, b.score)
 		}
-		x, y := l.element(a), l.element(b)
+		x := l.element(a)
+		y := l.element(b)
 		return cmp.Or(bytes.Compare(x.Value, y.Value), bytes.Compare(x.Name, y.Name))
 	})
 }

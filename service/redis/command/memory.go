@@ -45,12 +45,15 @@ func (l limit) beside(old *kv.Entry, args [][]byte) limit {
 	for _, arg := range args {
 		size += len(arg)
 	}
-	l.bytes, l.reply = l.bytes+copies*size, l.reply+size
+	l.bytes += copies * size
+	l.reply += size
 	return l
 }
 
 func (l *limit) Use(k work.Kind, bytes int) error {
-	if l.usage.Raise(k, bytes) > l.bytes || k == work.Reply && bytes > l.reply {
+	total := l.usage.Raise(k, bytes)
+	replyTooLarge := k == work.Reply && bytes > l.reply
+	if total > l.bytes || replyTooLarge {
 		l.exceeded = true
 		return l.err
 	}

@@ -73,7 +73,11 @@ func add(ks Keyspace, key []byte, n int64) resp.Value {
 }
 
 // overflows reports whether a+b does not fit into an int64.
-func overflows(a, b int64) bool { return b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b }
+func overflows(a, b int64) bool {
+	tooHigh := b > 0 && a > math.MaxInt64-b
+	tooLow := b < 0 && a < math.MinInt64-b
+	return tooHigh || tooLow
+}
 
 // floatBits is the mantissa size of an x86 long double, which Redis uses for floating-point increments.
 const floatBits = 64
@@ -104,7 +108,8 @@ func incrByFloat(ks Keyspace, args [][]byte) resp.Value {
 	}
 	sum := new(big.Float).SetPrec(floatBits)
 	if old != nil {
-		if sum = parseFloat(old.Value); sum == nil {
+		sum = parseFloat(old.Value)
+		if sum == nil {
 			return resp.Fail(errNotFloat)
 		}
 	}

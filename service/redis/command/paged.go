@@ -73,7 +73,8 @@ type meter struct {
 }
 
 func (m *meter) add(elements, bytes int) {
-	if m.used += int64(elements)*elementBytes + int64(bytes); m.used <= m.reserved || m.used < minReserved {
+	m.used += int64(elements)*elementBytes + int64(bytes)
+	if m.used <= m.reserved || m.used < minReserved {
 		return
 	}
 	m.reserved = m.used + m.used/16

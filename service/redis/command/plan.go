@@ -217,13 +217,14 @@ func (s *snapshot) Get(key []byte) *kv.Entry {
 		if s.next == len(s.ops) {
 			s.next = 0
 		}
-		switch {
-		case !bytes.Equal(namespace.ClientKey(op.Key), key):
-		case r.Err != nil, op.Verb == kv.Delete && !r.Existed:
-			return nil
-		default:
-			return &r.Entry
+		if !bytes.Equal(namespace.ClientKey(op.Key), key) {
+			continue
 		}
+		deletedNothing := op.Verb == kv.Delete && !r.Existed
+		if r.Err != nil || deletedNothing {
+			return nil
+		}
+		return &r.Entry
 	}
 	panic("command read a key that it did not declare")
 }

@@ -86,7 +86,8 @@ func parseMultiPop(args [][]byte, headName, tailName string) (m multiPop, err er
 	if n >= int64(len(args)-1) {
 		return m, ErrSyntax
 	}
-	m.keys, m.count = slices.Clip(args[1:1+n]), 1
+	m.keys = slices.Clip(args[1 : 1+n])
+	m.count = 1
 	if m.end, err = parseSide(args[1+n], headName, tailName); err != nil {
 		return m, err
 	}
@@ -107,7 +108,8 @@ func parseMultiPop(args [][]byte, headName, tailName string) (m multiPop, err er
 func (m *multiPop) take(ks Keyspace, source *object, form replyForm) resp.Value {
 	from, to := source.outermost(m.end, m.count)
 	sizeHint := len(source.key) + source.bytesOf(to-from) + (3+to-from)*framingBytes
-	key, elements := source.key, source.rangeFrom(m.end, from, to)
+	key := source.key
+	elements := source.rangeFrom(m.end, from, to)
 	reply := buildReply(&meter{ks: ks}, sizeHint, func(b *resp.Builder) {
 		b.Array(2)
 		b.Bulk(key)

@@ -32,7 +32,8 @@ func (h *host) identify() {
 	// In a sequence, events must keep their place among the messages of the other jobs.
 	mayShareRequest := h.view != nil && len(h.messages) > 0
 	canQueue := h.job.Ordered && h.engine.queue != nil
-	if !canQueue || !publishes && !mayShareRequest {
+	needsID := publishes || mayShareRequest
+	if !canQueue || !needsID {
 		return
 	}
 	messages := slices.Concat(h.messages, h.job.Attached)

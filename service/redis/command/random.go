@@ -10,13 +10,15 @@ import (
 
 // sample returns count distinct random numbers in [0, n) in ascending order, by Floyd's algorithm.
 func sample(ks Keyspace, count, n int) []int {
-	indexes, taken := make([]int, 0, count), make(map[int]bool, count)
+	indexes := make([]int, 0, count)
+	taken := make(map[int]bool, count)
 	for last := n - count; last < n; last++ {
 		index := ks.Random(last + 1)
 		if taken[index] {
 			index = last
 		}
-		indexes, taken[index] = append(indexes, index), true
+		indexes = append(indexes, index)
+		taken[index] = true
 	}
 	slices.Sort(indexes)
 	return indexes

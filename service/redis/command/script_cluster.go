@@ -80,7 +80,8 @@ func (h *host) info(args [][]byte) (reply resp.Value, err error) {
 func (h *host) pubsub(args [][]byte) (reply resp.Value, err error) {
 	err = h.wait(func(ctx context.Context) (err error) {
 		if reply, err = PubSub(ctx, h.engine.cluster.Roster, h.job.Grant, args, h.Reserve); err != nil && !Retryable(err) {
-			reply, err = resp.Fail(err), nil
+			reply = resp.Fail(err)
+			err = nil
 		}
 		return err
 	})
@@ -93,10 +94,12 @@ func (h *host) receivers(sharded bool, channel []byte) (resp.Value, error) {
 	if sharded {
 		k = roster.Shards
 	}
-	r, wait := h.engine.cluster.Roster, func(func(context.Context)) error { return ErrRunAgain }
+	r := h.engine.cluster.Roster
+	wait := func(func(context.Context)) error { return ErrRunAgain }
 	switch {
 	case h.job.Roster != nil:
-		r, wait = h.job.Roster, func(f func(context.Context)) error { f(context.Background()); return nil }
+		r = h.job.Roster
+		wait = func(f func(context.Context)) error { f(context.Background()); return nil }
 	case r == nil && h.view == nil: // the client's node has a roster
 		return resp.Value{}, ErrRunAgain
 	case r == nil:

@@ -64,7 +64,8 @@ func (h *host) fetch(s Selection) (*listing, error) {
 	if h.hasFlushed(s.DB, s.Scope) {
 		return emptyListing(s), nil
 	}
-	tx, cluster := h.view.tx, h.engine.cluster.Keys
+	tx := h.view.tx
+	cluster := h.engine.cluster.Keys
 	all, err := txn.Kept[fetchedListings](tx)
 	if err != nil {
 		return nil, err
@@ -73,7 +74,8 @@ func (h *host) fetch(s Selection) (*listing, error) {
 		return l, nil
 	}
 	const listingBytes = 256
-	l, size := &listing{Selection: s}, 0
+	l := &listing{Selection: s}
+	size := 0
 	if err := tx.Use(work.Scratch, listingPageCopies*listingPageBytes); err != nil {
 		return nil, err
 	}
@@ -99,14 +101,17 @@ func (h *host) fetch(s Selection) (*listing, error) {
 	if all.bySelection == nil {
 		all.bySelection = map[Selection]*listing{}
 	}
-	all.bySelection[s], all.bytes = l, all.bytes+size
+	all.bySelection[s] = l
+	all.bytes += size
 	return l, nil
 }
 
 // differences returns the keys about which a listing is wrong, among those used from the given one on:
 // as the run found them, or as they are now. The value says whether a key belongs in the listing.
 func (h *host) differences(l *listing, from int, now bool) map[string]bool {
-	tx, r, x := h.view.tx, h.engine.cluster.Keys.Ring(), &h.listings
+	tx := h.view.tx
+	r := h.engine.cluster.Keys.Ring()
+	x := &h.listings
 	if x.byPartition == nil {
 		x.byPartition = map[int][]int{}
 	}
@@ -234,7 +239,7 @@ func (h *host) dbSize([][]byte) (resp.Value, error) {
 		return resp.Value{}, err
 	}
 	exact := counts != nil && counts[h.db].Agreed && scope.slots.IsZero()
-	if counts == nil || !exact && counts[h.db].Keys <= MaxRecount {
+	if counts == nil || (!exact && counts[h.db].Keys <= MaxRecount) {
 		return h.countListed(scope)
 	}
 	size := scope.slots.Share(counts[h.db].Keys)

@@ -58,14 +58,19 @@ func parseSort(args [][]byte, mayStore bool) (o sortOptions, err error) {
 		case len(args) < 2:
 			err = ErrSyntax
 		case option == "STORE" && mayStore:
-			o.store, args = append([]byte{}, args[1]...), args[1:]
+			o.store = append([]byte{}, args[1]...)
+			args = args[1:]
 		case option == "BY" && slices.Contains(args[1], '*'):
-			o.by, o.patterns, args = args[1], true, args[1:]
+			o.by = args[1]
+			o.patterns = true
+			args = args[1:]
 		case option == "BY":
-			o.unsorted, args = true, args[1:]
+			o.unsorted = true
+			args = args[1:]
 		case option == "GET":
 			o.patterns = o.patterns || slices.Contains(args[1], '*')
-			o.gets, args = append(o.gets, args[1]), args[1:]
+			o.gets = append(o.gets, args[1])
+			args = args[1:]
 		default:
 			err = ErrSyntax
 		}
@@ -91,7 +96,10 @@ func sortElements(mayStore bool) Handler {
 			return resp.Fail(err)
 		}
 		if options.unsorted && o.Type() == collection.Set && (ks.inScript() || options.store != nil) {
-			options.unsorted, options.alpha, options.by = false, true, nil // as in Redis, these get a defined order
+			// As in Redis, these get a defined order.
+			options.unsorted = false
+			options.alpha = true
+			options.by = nil
 		}
 		selected, err := options.selectFrom(ks, &o)
 		if err != nil {
@@ -128,7 +136,8 @@ func (s *sortOptions) selectFrom(ks Keyspace, o *object) (*memberList, error) {
 // hold the weights.
 func (s *sortOptions) sort(ks Keyspace, o *object, l *memberList) (err error) {
 	for e := range o.Range(0, o.Len()) {
-		weight, found := e.Name, true
+		weight := e.Name
+		found := true
 		if s.by != nil {
 			weight, found = lookupPattern(ks, s.by, e.Name)
 		}

@@ -123,9 +123,13 @@ func parseIDBound(text []byte, end side) (stream.ID, error) {
 	case "+":
 		return stream.MaxID, nil
 	}
-	seq, inwards, name := uint64(0), stream.ID.Next, "start"
+	seq := uint64(0)
+	inwards := stream.ID.Next
+	name := "start"
 	if end == tail {
-		seq, inwards, name = math.MaxUint64, stream.ID.Previous, "end"
+		seq = math.MaxUint64
+		inwards = stream.ID.Previous
+		name = "end"
 	}
 	exclusive := len(text) > 1 && text[0] == '('
 	if exclusive {
@@ -193,7 +197,8 @@ func parseRangeCount(options [][]byte) (count int64, err error) {
 
 func xRange(from side) Handler {
 	return failable(func(ks Keyspace, args [][]byte) (resp.Value, error) {
-		start, end := args[2], args[3]
+		start := args[2]
+		end := args[3]
 		if from == tail {
 			start, end = end, start
 		}

@@ -56,7 +56,9 @@ func xInfoStream(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	m, progress, entries := &meter{ks: ks}, s.Progress(), s.AllEntries()
+	m := &meter{ks: ks}
+	progress := s.Progress()
+	entries := s.AllEntries()
 	units := (entries.Len() + trimUnit - 1) / trimUnit // there is no radix tree, but clients parse its size
 	p := properties{}.add("length", resp.Int(entries.Len())).
 		add("radix-tree-keys", resp.Int(units)).
@@ -66,9 +68,11 @@ func xInfoStream(ks Keyspace, args [][]byte) (resp.Value, error) {
 		add("entries-added", resp.Int(s.EntriesAdded)).
 		add("recorded-first-entry-id", idReply(progress.FirstID))
 	if len(args) == 3 {
-		first, last := resp.Null(), resp.Null()
+		first := resp.Null()
+		last := resp.Null()
 		if entries.Len() > 0 {
-			first, last = m.entry(entries.At(0)), m.entry(entries.At(entries.Len()-1))
+			first = m.entry(entries.At(0))
+			last = m.entry(entries.At(entries.Len() - 1))
 		}
 		p = p.add("groups", resp.Int(s.Groups().Len())).add("first-entry", first).add("last-entry", last)
 		return resp.Map(p...), nil
@@ -124,7 +128,8 @@ func xInfoGroups(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	m, progress := &meter{ks: ks}, s.Progress()
+	m := &meter{ks: ks}
+	progress := s.Progress()
 	groups := showAll(m, s.Groups(), func(g stream.Group) resp.Value {
 		return m.describe(properties{}.add("name", resp.Bulk(g.Name)).
 			add("consumers", resp.Int(s.Consumers(g.Name).Len())).

@@ -64,14 +64,16 @@ func parsePendingQuery(args [][]byte) (q pendingQuery, err error) {
 		if q.minIdle, err = ParseInt(args[1]); err != nil {
 			return q, err
 		}
-		if args = args[2:]; len(args) < 3 {
+		args = args[2:]
+		if len(args) < 3 {
 			return q, ErrSyntax
 		}
 	}
 	if q.count, err = ParseInt(args[2]); err == nil {
 		q.low, q.high, err = parseIDInterval(args[0], args[1])
 	}
-	q.count, q.consumer = max(q.count, 0), args[3:]
+	q.count = max(q.count, 0)
+	q.consumer = args[3:]
 	return q, err
 }
 
@@ -164,7 +166,8 @@ func (c *claimCall) isIdle(p stream.Pending) bool {
 
 // transfer makes an entry pending for the consumer, and adds it to the reply.
 func (c *claimCall) transfer(s streamKey, p stream.Pending, e stream.Entry) {
-	p.Consumer, p.DeliveredAt = c.consumer, c.deliveredAt
+	p.Consumer = c.consumer
+	p.DeliveredAt = c.deliveredAt
 	if c.deliveries >= 0 {
 		p.Deliveries = c.deliveries
 	} else if !c.justID {
@@ -192,7 +195,9 @@ func (c *claimCall) parseOptions(args [][]byte) (lastID stream.ID, err error) {
 			n, err = parseAtLeast(args[i], math.MinInt64, resp.Error("ERR Invalid "+option+" option argument for XCLAIM"))
 			return n
 		}
-		switch option, hasValue := args[i], i+1 < len(args); {
+		option := args[i]
+		hasValue := i+1 < len(args)
+		switch {
 		case isOption(option, "FORCE"):
 			c.force = true
 		case isOption(option, "JUSTID"):

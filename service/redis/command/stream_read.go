@@ -62,7 +62,8 @@ func (c *readCall) parse(args [][]byte, now int64) error {
 		return resp.Error("ERR Missing GROUP option for XREADGROUP")
 	}
 	n := len(args) / 2
-	c.keys, c.ids = slices.Clip(args[1:1+n]), args[1+n:]
+	c.keys = slices.Clip(args[1 : 1+n])
+	c.ids = args[1+n:]
 	return nil
 }
 
@@ -83,7 +84,9 @@ func (c *readCall) parseOption(args [][]byte, now int64) (used int, err error) {
 		c.wait, err = checkTimeout(millis, now)
 		return 2, err
 	case len(args) > 2 && isOption(args[0], "GROUP"):
-		c.group, c.consumer, c.hasGroup = args[1], args[2], true
+		c.group = args[1]
+		c.consumer = args[2]
+		c.hasGroup = true
 		return 3, c.requireGrouped("GROUP")
 	case isOption(args[0], "NOACK"):
 		c.noAck = true
@@ -110,7 +113,8 @@ func (c *readCall) open(ks Keyspace) ([]readSource, error) {
 	if err := reserve(ks, 2*int64(len(c.keys)), 0); err != nil {
 		return nil, err
 	}
-	sources, opened := make([]readSource, len(c.keys)), map[string]streamKey{}
+	sources := make([]readSource, len(c.keys))
+	opened := map[string]streamKey{}
 	for i, key := range c.keys {
 		s, ok := opened[string(key)]
 		var err error
@@ -123,7 +127,8 @@ func (c *readCall) open(ks Keyspace) ([]readSource, error) {
 		if err != nil {
 			return nil, err
 		}
-		opened[string(key)], sources[i].streamKey = s, s
+		opened[string(key)] = s
+		sources[i].streamKey = s
 		if sources[i].after, err = c.resolve(s, c.ids[i]); err != nil {
 			return nil, err
 		}
@@ -264,7 +269,8 @@ func (c *readCall) pinned(args [][]byte, sources []readSource) [][]byte {
 // deliver returns entries that the group has not seen, and makes them pending for the consumer.
 func (c *readCall) deliver(m *meter, s readSource) []resp.Value {
 	g, _ := s.Group(c.group)
-	now, progress := m.ks.Now(), s.Progress()
+	now := m.ks.Now()
+	progress := s.Progress()
 	entries := showAll(m, s.After(g.LastID).Head(c.count), func(e stream.Entry) resp.Value {
 		progress.Advance(&g, e.ID)
 		if !c.noAck {
@@ -287,7 +293,8 @@ func (c *readCall) redeliver(m *meter, s readSource) []resp.Value {
 		if !ok {
 			return resp.Array(idReply(p.ID), resp.NullArray())
 		}
-		p.DeliveredAt, p.Deliveries = now, stream.Increment(p.Deliveries)
+		p.DeliveredAt = now
+		p.Deliveries = stream.Increment(p.Deliveries)
 		m.assign(s.streamKey, p)
 		return m.entry(e)
 	})

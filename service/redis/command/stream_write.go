@@ -43,9 +43,11 @@ func (o *trimOptions) parse(args [][]byte) (used int, err error) {
 	}
 	used = 2
 	if len(args) > 2 && (isOption(args[1], "~") || isOption(args[1], "=")) {
-		used, o.approximate = 3, isOption(args[1], "~")
+		used = 3
+		o.approximate = isOption(args[1], "~")
 	}
-	if o.byID = isOption(args[0], "MINID"); o.byID {
+	o.byID = isOption(args[0], "MINID")
+	if o.byID {
 		o.minID, err = parseID(args[used-1])
 	} else {
 		o.byLength = true
@@ -140,7 +142,8 @@ func parseXAdd(args [][]byte) (c addCall, err error) {
 			return c, err
 		}
 		if isOption(args[0], "NOMKSTREAM") {
-			c.mustExist, used = true, 1
+			c.mustExist = true
+			used = 1
 		}
 		if used == 0 {
 			break
@@ -167,10 +170,12 @@ func parseXAdd(args [][]byte) (c addCall, err error) {
 // parseID parses *, MILLIS-* or an ID.
 func (c *addCall) parseID(text []byte) (err error) {
 	if string(text) == "*" {
-		c.autoMillis, c.autoSeq = true, true
+		c.autoMillis = true
+		c.autoSeq = true
 		return nil
 	}
-	if text, c.autoSeq = bytes.CutSuffix(text, []byte("-*")); c.autoSeq && bytes.Contains(text, []byte("-")) {
+	text, c.autoSeq = bytes.CutSuffix(text, []byte("-*"))
+	if c.autoSeq && bytes.Contains(text, []byte("-")) {
 		return errStreamID
 	}
 	c.id, err = parseID(text)
@@ -200,7 +205,7 @@ func xAdd(ks Keyspace, args [][]byte) (resp.Value, error) {
 		return resp.Null(), err
 	}
 	s, err := openStream(ks, args[1])
-	if err != nil || c.mustExist && !s.exists {
+	if err != nil || (c.mustExist && !s.exists) {
 		return resp.Null(), err
 	}
 	id, err := c.nextID(s.LastID, ks.Now())

@@ -217,7 +217,10 @@ func getEX(ks Keyspace, args [][]byte) resp.Value {
 	if notString(old) {
 		return resp.Fail(errWrongType)
 	}
-	if old == nil || o.expiry == "" || o.expiry == "PERSIST" && old.Expires == 0 {
+	if old == nil || o.expiry == "" {
+		return bulkOrNull(old)
+	}
+	if o.expiry == "PERSIST" && old.Expires == 0 {
 		return bulkOrNull(old)
 	}
 	setExpiry(ks, args[1], old, o.expires)
@@ -320,7 +323,8 @@ func setRange(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	was, part := valueOf(old), args[3]
+	was := valueOf(old)
+	part := args[3]
 	switch {
 	case at < 0:
 		return resp.Fail(resp.Error("ERR offset is out of range"))

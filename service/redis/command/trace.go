@@ -22,7 +22,8 @@ const (
 func (h *host) runTraced(cmd *Command, args [][]byte) (resp.Value, error) {
 	var ks Keyspace = h
 	if h.view != nil {
-		ks, h.view.db = h.view, h.db
+		ks = h.view
+		h.view.db = h.db
 	}
 	keys := slices.Collect(cmd.Keys.Of(args))
 	before := make([]*kv.Entry, len(keys))
@@ -52,5 +53,9 @@ func (h *host) runTraced(cmd *Command, args [][]byte) (resp.Value, error) {
 }
 
 func sameContents(a, b *kv.Entry) bool {
-	return a == b || a != nil && b != nil && a.Expires == b.Expires && bytes.Equal(a.Value, b.Value)
+	if a == b {
+		return true
+	}
+	bothExist := a != nil && b != nil
+	return bothExist && a.Expires == b.Expires && bytes.Equal(a.Value, b.Value)
 }

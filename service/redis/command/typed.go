@@ -64,7 +64,8 @@ func open(ks Keyspace, key []byte, types ...collection.Type) (object, error) {
 	}
 	o := object{Collection: c, key: key, expires: e.Expires, ks: ks}
 	if o.HasTTLs() {
-		o.expires, o.expired = collection.KeyExpiry(e), o.Expire(ks.Now())
+		o.expires = collection.KeyExpiry(e)
+		o.expired = o.Expire(ks.Now())
 	}
 	return o, nil
 }
@@ -170,7 +171,8 @@ func lookupMany(t collection.Type, found projection, missing resp.Value) Handler
 		if err != nil {
 			return resp.Fail(err)
 		}
-		items, m := make([]resp.Value, len(args)-2), meter{ks: ks}
+		items := make([]resp.Value, len(args)-2)
+		m := meter{ks: ks}
 		m.add(len(items), 0)
 		for i := range items {
 			items[i] = missing

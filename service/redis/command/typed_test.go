@@ -104,7 +104,8 @@ func TestCursorReturnsEachElementOnceDespiteChanges(t *testing.T) {
 		for _, member := range page[3:] {
 			seen[member]++
 		}
-		if cursor = page[1]; cursor == "0" {
+		cursor = page[1]
+		if cursor == "0" {
 			break
 		}
 		runLine(t, ks, changes[0])

@@ -52,7 +52,8 @@ func (q *rangeQuery) parseOptions(args [][]byte) (err error) {
 			return ErrSyntax
 		}
 	}
-	switch q.kind = cmp.Or(q.kind, byIndex); {
+	q.kind = cmp.Or(q.kind, byIndex)
+	switch {
 	case q.kind == byIndex && q.count != -1:
 		return resp.Error("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
 	case q.kind == byLex && q.withScores:
@@ -66,7 +67,8 @@ func (q *rangeQuery) locate(ks Keyspace, args [][]byte) (zset object, from, to i
 	if err := q.parseOptions(args[3:]); err != nil {
 		return zset, 0, 0, err
 	}
-	low, high := args[1], args[2]
+	low := args[1]
+	high := args[2]
 	if q.reverse && q.kind != byIndex {
 		low, high = high, low
 	}
@@ -79,10 +81,13 @@ func (q *rangeQuery) locate(ks Keyspace, args [][]byte) (zset object, from, to i
 		return zset, 0, 0, err
 	}
 	from, to = r.locate(&zset)
+	if q.kind == byIndex {
+		if q.reverse {
+			from, to = zset.Len()-to, zset.Len()-from
+		}
+		return zset, from, to, nil
+	}
 	switch skip, end := limitRange(q.offset, q.count, to-from); {
-	case q.kind == byIndex && q.reverse:
-		from, to = zset.Len()-to, zset.Len()-from
-	case q.kind == byIndex:
 	case q.offset < 0:
 		to = from
 	case q.reverse:

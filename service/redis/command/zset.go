@@ -75,7 +75,9 @@ func (o *addOptions) forbids(next, old collection.Element, exists bool) bool {
 	if !exists {
 		return o.xx
 	}
-	return o.nx || o.gt && next.Score <= old.Score || o.lt && next.Score >= old.Score
+	failsGT := o.gt && next.Score <= old.Score
+	failsLT := o.lt && next.Score >= old.Score
+	return o.nx || failsGT || failsLT
 }
 
 // changes is the collection.Filter of ZADD.
