@@ -43,10 +43,14 @@ func (c *Cache) Compile(source []byte) (p *Program, err error) {
 	defer c.mu.Unlock()
 	limit := cmp.Or(c.limit, CacheBytes())
 	if c.current == nil || c.size+size > limit/2 {
-		c.current, c.previous, c.size, c.older = map[string]*Program{}, c.current, 0, c.size
+		c.previous = c.current
+		c.older = c.size
+		c.current = map[string]*Program{}
+		c.size = 0
 	}
 	if c.older+c.size+size > limit { // a program beyond the limit is kept alone, because its user holds it anyway
-		c.previous, c.older = nil, 0
+		c.previous = nil
+		c.older = 0
 	}
 	c.current[string(source)] = p
 	c.size += size

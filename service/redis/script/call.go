@@ -19,13 +19,15 @@ type call struct {
 func native(name string, f func(call) int) *lua.LFunction {
 	return &lua.LFunction{IsG: true, GFunction: func(state *lua.LState) int {
 		m := state.Context().(*machine)
-		nesting, pending := m.nesting, m.pending
+		nesting := m.nesting
+		pending := m.pending
 		m.nesting++
 		if nesting > maxNesting {
 			panic(abort{ErrDepth})
 		}
 		n := f(call{state, m, name})
-		m.nesting, m.pending = nesting, pending
+		m.nesting = nesting
+		m.pending = pending
 		m.step(1 + n)
 		return n
 	}}

@@ -105,7 +105,8 @@ func compileChunk(source, name string, maxCost int) (proto *lua.FunctionProto, c
 	chunk, err := parse.Parse(strings.NewReader(normalize(source)), name)
 	if e, ok := errors.AsType[*parse.Error](err); ok {
 		if e.Pos.Line == parse.EOF {
-			e.Pos.Line, e.Token = strings.Count(source, "\n")+1, "<eof>"
+			e.Pos.Line = strings.Count(source, "\n") + 1
+			e.Token = "<eof>"
 		}
 		err = fmt.Errorf("%s:%d: %s near '%.80s'", name, e.Pos.Line, e.Message, unalias(e.Token))
 	}

@@ -14,7 +14,8 @@ import (
 const maxResults = 8000
 
 func baseLibrary() library {
-	next, nextItem := native("next", baseNext), native("ipairs", baseNextItem)
+	next := native("next", baseNext)
+	nextItem := native("ipairs", baseNextItem)
 	return library{functions: functions{
 		"assert": baseAssert, "error": baseError, "pcall": basePcall, "xpcall": baseXpcall,
 		"getmetatable": baseGetMetatable, "setmetatable": baseSetMetatable,
@@ -63,7 +64,8 @@ func baseXpcall(c call) int {
 	if failed == nil {
 		return c.result(lua.LTrue) + c.results(results...)
 	}
-	if results, failed = c.m.protect(c.m.limits.protected, handler, []lua.LValue{failed.LValue}); failed != nil {
+	results, failed = c.m.protect(c.m.limits.protected, handler, []lua.LValue{failed.LValue})
+	if failed != nil {
 		return c.results(lua.LFalse, lua.LString("error in error handling"))
 	}
 	return c.results(lua.LFalse, append(results, lua.LNil)[0])
@@ -80,8 +82,10 @@ func baseGetMetatable(c call) int {
 }
 
 func baseSetMetatable(c call) int {
-	t, meta := c.firstTable(), c.Get(2)
-	c.require(c.GetTop() > 1 && meta == lua.LNil || meta.Type() == lua.LTTable, 2, "nil or table expected")
+	t := c.firstTable()
+	meta := c.Get(2)
+	removes := c.GetTop() > 1 && meta == lua.LNil
+	c.require(removes || meta.Type() == lua.LTTable, 2, "nil or table expected")
 	if metamethod(t, "__metatable") != lua.LNil {
 		c.fail("cannot change a protected metatable")
 	}
@@ -151,7 +155,8 @@ func baseSelect(c call) int {
 
 func baseUnpack(c call) int {
 	t := c.firstTable()
-	first, last := c.integerOr(2, 1), c.integerOr(3, t.Len())
+	first := c.integerOr(2, 1)
+	last := c.integerOr(3, t.Len())
 	if last-first+c.GetTop() >= maxResults {
 		c.fail("too many results to unpack")
 	}

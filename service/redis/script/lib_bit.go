@@ -42,9 +42,11 @@ func foldWords(op func(a, b uint32) uint32) func(call) uint32 {
 }
 
 func bitToHex(c call) int {
-	format, digits := "%08x", c.integerOr(2, 8)
+	format := "%08x"
+	digits := c.integerOr(2, 8)
 	if digits < 0 {
-		format, digits = "%08X", -digits
+		format = "%08X"
+		digits = -digits
 	}
 	return c.result(lua.LString(fmt.Sprintf(format, c.word(1))[8-min(digits, 8):]))
 }

@@ -77,7 +77,10 @@ func (m *machine) resume(co *coroutine, args []lua.LValue) ([]lua.LValue, *failu
 	if outer != nil {
 		outer.status = "normal"
 	}
-	m.running, co.status, co.transfer, co.nesting = co, "running", args, m.nesting
+	m.running = co
+	co.status = "running"
+	co.transfer = args
+	co.nesting = m.nesting
 	if _, alive := co.next(); !alive {
 		co.status = "dead"
 		delete(m.coroutines, co)
@@ -120,7 +123,8 @@ func coroutineYield(state *lua.LState) int {
 	if co == nil || co.nesting != c.m.nesting {
 		return c.raise(lua.LString("attempt to yield across metamethod/C-call boundary"))
 	}
-	co.status, co.transfer = "suspended", c.from(1)
+	co.transfer = c.from(1)
+	co.status = "suspended"
 	if !co.yield(struct{}{}) {
 		panic(unwind{})
 	}

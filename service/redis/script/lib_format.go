@@ -16,14 +16,16 @@ type directive struct {
 var luaQuoter = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", "\\\n", "\r", `\r`, "\x00", `\000`)
 
 func stringFormat(c call) int {
-	format, out := c.text(1), buffer{m: c.m}
+	format := c.text(1)
+	out := buffer{m: c.m}
 	for arg := 2; ; {
 		literal, rest, found := strings.Cut(format, "%")
 		out.add(literal)
 		if !found {
 			return c.result(out.value())
 		}
-		if format, found = strings.CutPrefix(rest, "%"); found {
+		format, found = strings.CutPrefix(rest, "%")
+		if found {
 			out.add("%")
 			continue
 		}
@@ -38,23 +40,28 @@ func stringFormat(c call) int {
 // cutDigits parses up to limit leading digits.
 func cutDigits(s string, limit int) (n int, rest string) {
 	for ; limit > 0 && s != "" && isDigit(s[0]); limit-- {
-		n, s = n*10+int(s[0]-'0'), s[1:]
+		n = n*10 + int(s[0]-'0')
+		s = s[1:]
 	}
 	return n, s
 }
 
 func parseDirective(c call, s string) (d directive, rest string) {
 	rest = strings.TrimLeft(s, "-+ #0")
-	if d.flags, d.precision = s[:len(s)-len(rest)], -1; len(d.flags) > 5 {
+	d.flags = s[:len(s)-len(rest)]
+	d.precision = -1
+	if len(d.flags) > 5 {
 		c.fail("invalid format (repeated flags)")
 	}
-	if d.width, rest = cutDigits(rest, 2); strings.HasPrefix(rest, ".") {
+	d.width, rest = cutDigits(rest, 2)
+	if strings.HasPrefix(rest, ".") {
 		d.precision, rest = cutDigits(rest[1:], 2)
 	}
 	if rest == "" {
 		c.fail("invalid option '%%' to 'format'")
 	}
-	if d.verb = rest[0]; isDigit(d.verb) {
+	d.verb = rest[0]
+	if isDigit(d.verb) {
 		c.fail("invalid format (width or precision too long)")
 	}
 	return d, rest[1:]

@@ -46,7 +46,8 @@ func (d *jsonDecoder) value(depth int) lua.LValue {
 		d.scan()
 		return v
 	}
-	if depth++; depth > min(d.c.m.json.decodeDepth, maxDataDepth) {
+	depth++
+	if depth > min(d.c.m.json.decodeDepth, maxDataDepth) {
 		d.c.fail("Found too many nested data structures (%d) at character %d", depth, d.next)
 	}
 	t := d.c.m.newTable(0)
@@ -97,7 +98,9 @@ func (d *jsonDecoder) scan() {
 }
 
 func (d *jsonDecoder) found(token string, scalar lua.LValue, length int) {
-	d.token, d.scalar, d.next = token, scalar, d.start+length
+	d.token = token
+	d.scalar = scalar
+	d.next = d.start + length
 }
 
 func (d *jsonDecoder) scanNumber(text string) {
@@ -124,7 +127,8 @@ func (d *jsonDecoder) scanString() {
 			return
 		}
 		out.add(d.input[i : i+n])
-		if i += n; d.input[i] == '"' {
+		i += n
+		if d.input[i] == '"' {
 			d.found("T_STRING", out.value(), i+1-d.start)
 			return
 		}
@@ -146,8 +150,10 @@ func unescapeJSON(s string) (r rune, length int, problem string) {
 		}
 		return 0, 0, "invalid escape code"
 	}
-	if r = codeUnit(s); utf16.IsSurrogate(r) {
-		if r = utf16.DecodeRune(r, codeUnit(s[6:])); r != utf8.RuneError {
+	r = codeUnit(s)
+	if utf16.IsSurrogate(r) {
+		r = utf16.DecodeRune(r, codeUnit(s[6:]))
+		if r != utf8.RuneError {
 			return r, 12, ""
 		}
 	} else if r >= 0 {

@@ -79,7 +79,8 @@ func mathRandomSeed(c call) int {
 }
 
 func mathRandom(c call) int {
-	r, low := c.m.random.float(), 1
+	r := c.m.random.float()
+	low := 1
 	switch c.GetTop() {
 	case 0:
 		return c.result(lua.LNumber(r))

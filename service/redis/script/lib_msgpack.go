@@ -43,7 +43,8 @@ func msgpackPack(c call) int {
 // tagged writes a type byte and n, doubling the width until that many significant bits fit.
 func (p *packer) tagged(tag byte, width int, n uint64, significant int) {
 	for significant > 8*width {
-		tag, width = tag+1, 2*width
+		tag++
+		width = 2 * width
 	}
 	var word [8]byte
 	binary.BigEndian.PutUint64(word[:], n)
@@ -121,7 +122,8 @@ type unpacker struct {
 
 // msgpackUnpack returns the next offset and up to limit values; or, if both are 0, just all values.
 func msgpackUnpack(c call, limit, offset int) int {
-	input, all := c.text(1), limit == 0 && offset == 0
+	input := c.text(1)
+	all := limit == 0 && offset == 0
 	if offset < 0 || limit < 0 {
 		c.fail("Invalid request to unpack with offset of %d and limit of %d.", offset, limit)
 	} else if offset > len(input) {
@@ -130,7 +132,8 @@ func msgpackUnpack(c call, limit, offset int) int {
 	u := unpacker{c, input[offset:]}
 	var values []lua.LValue
 	for u.rest != "" && (all || len(values) < limit) {
-		if values = append(values, u.value(0)); len(values) >= maxResults {
+		values = append(values, u.value(0))
+		if len(values) >= maxResults {
 			c.fail("too many results to unpack; use unpack_one or unpack_limit")
 		}
 	}
@@ -148,7 +151,8 @@ func (u *unpacker) take(n uint64) (s string) {
 	if n > uint64(len(u.rest)) {
 		u.c.fail("Missing bytes in input.")
 	}
-	s, u.rest = u.rest[:n], u.rest[n:]
+	s = u.rest[:n]
+	u.rest = u.rest[n:]
 	return s
 }
 

@@ -104,7 +104,8 @@ func redisErrorReply(c call) int {
 	}
 	code, message, found := strings.Cut(strings.TrimPrefix(c.text(1), "-"), " ")
 	if !found {
-		code, message = "ERR", code
+		message = code
+		code = "ERR"
 	}
 	return c.result(c.m.errorTable(code + " " + strings.Trim(message, "\r\n")))
 }

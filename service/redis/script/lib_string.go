@@ -29,7 +29,8 @@ func absolute(place int, s string) int {
 }
 
 func substring(s string, first, last int) string {
-	first, last = max(1, absolute(first, s)), min(len(s), absolute(last, s))
+	first = max(1, absolute(first, s))
+	last = min(len(s), absolute(last, s))
 	if first > last {
 		return ""
 	}
@@ -59,7 +60,8 @@ func stringChar(c call) int {
 }
 
 func stringRep(c call) int {
-	s, count := c.text(1), max(0, c.integer(2))
+	s := c.text(1)
+	count := max(0, c.integer(2))
 	c.m.alloc(int(min(float64(len(s))*float64(count), math.MaxInt/4))) // the product could overflow
 	return c.result(lua.LString(strings.Repeat(s, count)))
 }
@@ -89,7 +91,8 @@ func changeCase(first, last byte) func(call) int {
 func (c call) searchStart(s string) int { return min(len(s), max(0, absolute(c.integerOr(3, 1), s)-1)) }
 
 func stringFind(c call) int {
-	s, pattern := c.text(1), c.text(2)
+	s := c.text(1)
+	pattern := c.text(2)
 	from := c.searchStart(s)
 	if c.ToBool(4) || !strings.ContainsAny(pattern, "^$*+?.([%-") {
 		if i := strings.Index(s[from:], pattern); i >= 0 {
@@ -117,7 +120,9 @@ func stringMatch(c call) int {
 }
 
 func stringGmatch(c call) int {
-	s, pattern, from := c.text(1), c.text(2), 0
+	s := c.text(1)
+	pattern := c.text(2)
+	from := 0
 	c.m.alloc(tableBytes + 2*objectBytes)
 	return c.result(retaining(native("gmatch", func(c call) int {
 		m := matcher{c: c, subject: s, pattern: pattern}
@@ -130,13 +135,16 @@ func stringGmatch(c call) int {
 }
 
 func stringGsub(c call) int {
-	m, with := newMatcher(c, c.text(1), c.text(2)), c.Get(3)
+	m := newMatcher(c, c.text(1), c.text(2))
+	with := c.Get(3)
 	c.require(lua.LVCanConvToString(with) || with.Type() == lua.LTTable || with.Type() == lua.LTFunction, 3, "string/function/table expected")
 	limit := c.integerOr(4, math.MaxInt32)
 	if m.anchored {
 		limit = min(limit, 1)
 	}
-	out, copied, count := buffer{m: c.m}, 0, 0
+	out := buffer{m: c.m}
+	copied := 0
+	count := 0
 	for from := 0; count < limit && m.search(from); from = max(m.end, m.start+1) {
 		out.add(m.subject[copied:m.start])
 		m.replace(&out, with)
@@ -176,7 +184,8 @@ func (m *matcher) expand(out *buffer, template string) {
 		if !found {
 			return
 		}
-		switch rest = cmp.Or(rest, "\x00"); {
+		rest = cmp.Or(rest, "\x00")
+		switch {
 		case rest[0] == '0':
 			out.add(m.subject[m.start:m.end])
 		case isDigit(rest[0]):

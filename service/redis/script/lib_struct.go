@@ -33,15 +33,19 @@ func structFields(c call) iter.Seq[structField] {
 		f := structField{alignment: 1}
 		for format := c.text(1); format != ""; c.m.step(1) {
 			var known bool
-			f.code, format = format[0], format[1:]
+			f.code = format[0]
+			format = format[1:]
 			f.size, known = structSizes[f.code]
 			if strings.IndexByte("iIc!", f.code) >= 0 && format != "" && isDigit(format[0]) {
-				if f.size, format = cutDigits(format, 11); f.size > math.MaxInt32 {
+				f.size, format = cutDigits(format, 11)
+				if f.size > math.MaxInt32 {
 					c.fail("integral size overflow")
 				}
 			}
+			if f.code == ' ' {
+				continue
+			}
 			switch {
-			case f.code == ' ':
 			case f.code == '<', f.code == '>':
 				f.bigEndian = f.code == '>'
 			case !known:
@@ -104,7 +108,8 @@ func (f structField) decode(s string) lua.LNumber {
 }
 
 func structPack(c call) int {
-	out, arg := buffer{m: c.m}, 2
+	out := buffer{m: c.m}
+	arg := 2
 	for f := range structFields(c) {
 		out.addBytes(make([]byte, f.padding(len(out.data)))...)
 		switch f.code {
@@ -127,7 +132,9 @@ func structPack(c call) int {
 }
 
 func structUnpack(c call) int {
-	data, offset, top := c.text(2), c.integerOr(3, 1)-1, c.GetTop()
+	data := c.text(2)
+	offset := c.integerOr(3, 1) - 1
+	top := c.GetTop()
 	c.require(offset >= 0, 3, "offset must be 1 or greater")
 	for f := range structFields(c) {
 		if f.code == 'c' && f.size == 0 { // the previous value is the length

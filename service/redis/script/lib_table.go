@@ -16,7 +16,9 @@ func tableLibrary() library {
 }
 
 func tableConcat(c call) int {
-	t, separator, out := c.firstTable(), c.textOr(2, ""), buffer{m: c.m}
+	t := c.firstTable()
+	separator := c.textOr(2, "")
+	out := buffer{m: c.m}
 	for i, last := c.integerOr(3, 1), c.integerOr(4, t.Len()); i <= last; i++ {
 		s, ok := toString(item(t, i))
 		if !ok {
@@ -69,7 +71,8 @@ func tableRemove(c call) int {
 }
 
 func tableSort(c call) int {
-	t, less := c.writable(c.firstTable()), c.Get(2)
+	t := c.writable(c.firstTable())
+	less := c.Get(2)
 	c.requireType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
 	c.m.alloc(t.Len() * slotBytes)
 	items := make([]lua.LValue, t.Len())

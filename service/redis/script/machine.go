@@ -40,7 +40,8 @@ func newMachine(l limits) *machine {
 	root := lua.NewState(lua.Options{SkipOpenLibs: true, CallStackSize: 1, RegistrySize: 128})
 	root.G.MainThread = root
 	m := &machine{Context: context.Background(), limits: l, shared: root.G, frozen: map[*lua.LTable]bool{}}
-	text, api := m.freeze(stringLibrary()), m.freeze(redisLibrary())
+	text := m.freeze(stringLibrary())
+	api := m.freeze(redisLibrary())
 	globals := baseLibrary()
 	globals.values = map[string]lua.LValue{
 		"_VERSION": lua.LString("Lua 5.1"), "string": text, "redis": api, "server": api,
@@ -145,7 +146,8 @@ func (m *machine) protect(size stackSize, fn lua.LValue, args []lua.LValue) (res
 	defer func() {
 		m.active = slices.DeleteFunc(m.active, func(s *lua.LState) bool { return s == state })
 		cause := recover()
-		if failed, _ = cause.(*failure); failed == nil && cause != nil {
+		failed, _ = cause.(*failure)
+		if failed == nil && cause != nil {
 			panic(cause)
 		}
 	}()
@@ -170,7 +172,9 @@ func (m *machine) takeState(size stackSize) *lua.LState {
 		SkipOpenLibs: true, CallStackSize: size.frames,
 		RegistrySize: 128, RegistryMaxSize: size.values, RegistryGrowStep: size.values / 16,
 	})
-	state.G, state.Env, state.Panic = m.shared, m.globals, throw
+	state.G = m.shared
+	state.Env = m.globals
+	state.Panic = throw
 	state.SetContext(m)
 	return state
 }

@@ -61,7 +61,8 @@ func (m *machine) Done() <-chan struct{} {
 }
 
 func (m *machine) step(n int) {
-	if m.budget.steps += n; m.budget.steps >= m.nextCheck {
+	m.budget.steps += n
+	if m.budget.steps >= m.nextCheck {
 		m.check()
 	}
 }

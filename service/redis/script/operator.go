@@ -67,7 +67,8 @@ func (c call) assign(object, key, value lua.LValue) int {
 		if !ok {
 			c.invalid("index", object)
 		}
-		switch object = metamethod(t, "__newindex"); {
+		object = metamethod(t, "__newindex")
+		switch {
 		case object == lua.LNil || rawGet(t, key) != lua.LNil:
 			c.rawSet(c.writable(t), key, value)
 			return 0
@@ -97,7 +98,8 @@ func (c call) binaryMetamethod(event, action string, a, b, culprit lua.LValue) l
 
 func arithmetic(event string, op func(a, b float64) float64) *lua.LFunction {
 	return native("", func(c call) int {
-		a, b := c.Get(1), c.Get(2)
+		a := c.Get(1)
+		b := c.Get(2)
 		if event == "__unm" {
 			b = a
 		}
@@ -159,16 +161,20 @@ func opLength(c call) int {
 // opConcat works from right to left, and joins each run of strings and numbers at once.
 func opConcat(c call) int {
 	for top := c.GetTop(); top > 1; top = c.GetTop() {
-		parts, size := make([]string, 0, 8), 0
+		parts := make([]string, 0, 8)
+		size := 0
 		for i := top; i > 0; i-- {
 			s, ok := toString(c.Get(i))
 			if !ok {
 				break
 			}
-			parts, size = append(parts, s), size+len(s)
+			parts = append(parts, s)
+			size += len(s)
 		}
 		var joined lua.LValue
-		if a, b := c.Get(top-1), c.Get(top); len(parts) > 1 {
+		a := c.Get(top - 1)
+		b := c.Get(top)
+		if len(parts) > 1 {
 			c.m.alloc(size)
 			slices.Reverse(parts)
 			joined = lua.LString(strings.Join(parts, ""))
@@ -232,9 +238,11 @@ func (b tableBuilder) add(c call) int {
 	for _, field := range c.text(1) {
 		switch field {
 		case listField:
-			b.items, next = append(b.items, c.Get(next)), next+1
+			b.items = append(b.items, c.Get(next))
+			next++
 		case keyedField:
-			b.pairs, next = append(b.pairs, c.Get(next), c.Get(next+1)), next+2
+			b.pairs = append(b.pairs, c.Get(next), c.Get(next+1))
+			next += 2
 		case noTable:
 			return c.results(append(b.items, c.from(next)...)...)
 		case moreFields:

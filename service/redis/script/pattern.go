@@ -68,11 +68,13 @@ func (m *matcher) value(i int) lua.LValue {
 
 // match reports whether p matches at offset i, and then sets m.end.
 func (m *matcher) match(i int, p string, depth int) bool {
-	if depth++; depth > maxPatternDepth {
+	depth++
+	if depth > maxPatternDepth {
 		panic(abort{ErrDepth})
 	}
 	for ok := true; ok; {
-		switch m.c.m.step(1); {
+		m.c.m.step(1)
+		switch {
 		case p == "", p == "$":
 			m.end = i
 			return p == "" || i == len(m.subject)
@@ -90,10 +92,12 @@ func (m *matcher) match(i int, p string, depth int) bool {
 			p = p[2:]
 		default:
 			var class string
-			if class, p = m.cutClass(p); p != "" && strings.IndexByte("?*+-", p[0]) >= 0 {
+			class, p = m.cutClass(p)
+			if p != "" && strings.IndexByte("?*+-", p[0]) >= 0 {
 				return m.repeat(i, class, p, depth)
 			}
-			i, ok = i+1, m.accepts(i, class)
+			ok = m.accepts(i, class)
+			i++
 		}
 	}
 	return false
@@ -101,7 +105,8 @@ func (m *matcher) match(i int, p string, depth int) bool {
 
 // repeat matches a class under the quantifier p[0], and then the rest of p.
 func (m *matcher) repeat(i int, class, p string, depth int) bool {
-	shortest, longest := i, len(m.subject)
+	shortest := i
+	longest := len(m.subject)
 	switch p[0] {
 	case '-':
 		for ; !m.match(i, p[1:], depth); i++ {
@@ -125,12 +130,14 @@ func (m *matcher) repeat(i int, class, p string, depth int) bool {
 }
 
 func (m *matcher) open(i int, p string, depth int) bool {
-	n, span := len(m.captures), capture{i, openCapture}
+	n := len(m.captures)
+	span := capture{i, openCapture}
 	if n == maxCaptures {
 		m.c.fail("too many captures")
 	}
 	if strings.HasPrefix(p, ")") {
-		p, span.end = p[1:], positionCapture
+		p = p[1:]
+		span.end = positionCapture
 	}
 	m.captures = append(m.captures, span)
 	if m.match(i, p, depth) {
@@ -165,7 +172,8 @@ func (m *matcher) balanced(i int, pair string) (end int, ok bool) {
 	}
 	level := 1
 	for end = i + 1; end < len(m.subject) && level > 0; end++ {
-		switch m.c.m.step(1); m.subject[end] {
+		m.c.m.step(1)
+		switch m.subject[end] {
 		case pair[1]:
 			level--
 		case pair[0]:
@@ -203,7 +211,8 @@ func (m *matcher) cutClass(p string) (class, rest string) {
 	n := 1
 	switch p[0] {
 	case '%':
-		if n++; len(p) < n {
+		n++
+		if len(p) < n {
 			m.c.fail("malformed pattern (ends with '%%')")
 		}
 	case '[':
@@ -215,7 +224,8 @@ func (m *matcher) cutClass(p string) (class, rest string) {
 				n++
 			}
 		}
-		if n++; len(p) < n {
+		n++
+		if len(p) < n {
 			m.c.fail("malformed pattern (missing ']')")
 		}
 	}
@@ -244,11 +254,14 @@ func inSet(b byte, set string) bool {
 	for set != "" && !found {
 		switch {
 		case len(set) > 1 && set[0] == '%':
-			found, set = inClass(b, set[1]), set[2:]
+			found = inClass(b, set[1])
+			set = set[2:]
 		case len(set) > 2 && set[1] == '-':
-			found, set = set[0] <= b && b <= set[2], set[3:]
+			found = set[0] <= b && b <= set[2]
+			set = set[3:]
 		default:
-			found, set = b == set[0], set[1:]
+			found = b == set[0]
+			set = set[1:]
 		}
 	}
 	return found != negated

@@ -33,8 +33,10 @@ type replyReader struct {
 }
 
 func (r *replyReader) value() lua.LValue {
-	m, end := r.c.m, bytes.IndexByte(r.data, '\r')
-	kind, line := r.data[0], r.data[1:end]
+	m := r.c.m
+	end := bytes.IndexByte(r.data, '\r')
+	kind := r.data[0]
+	line := r.data[1:end]
 	r.data = r.data[end+2:]
 	switch kind {
 	case '+':

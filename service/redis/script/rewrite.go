@@ -32,15 +32,18 @@ type functionScope struct {
 }
 
 func (r *rewriter) charge(cost int) {
-	if r.cost += cost; r.cost > r.maxCost {
+	r.cost += cost
+	if r.cost > r.maxCost {
 		panic("the script is too complex; pass data in ARGV")
 	}
 }
 
 // enter descends into a node, and returns the line to pass to leave.
 func (r *rewriter) enter(n ast.PositionHolder) (outer int) {
-	outer, r.line = r.line, cmp.Or(n.Line(), r.line)
-	if r.depth++; r.depth > maxSyntaxDepth {
+	outer = r.line
+	r.line = cmp.Or(n.Line(), r.line)
+	r.depth++
+	if r.depth > maxSyntaxDepth {
 		panic("chunk has too many syntax levels")
 	}
 	if len(r.locals) > maxLocals {
@@ -50,7 +53,10 @@ func (r *rewriter) enter(n ast.PositionHolder) (outer int) {
 	return outer
 }
 
-func (r *rewriter) leave(outer int) { r.depth, r.line = r.depth-1, outer }
+func (r *rewriter) leave(outer int) {
+	r.depth--
+	r.line = outer
+}
 
 // at gives a new node the current line.
 func at[N ast.PositionHolder](r *rewriter, n N) N {
@@ -97,7 +103,9 @@ func (r *rewriter) statement(stmt ast.Stmt) ast.Stmt {
 	case *ast.DoBlockStmt:
 		s.Stmts = r.block(s.Stmts)
 	case *ast.IfStmt:
-		s.Condition, s.Then, s.Else = r.condition(s.Condition), r.block(s.Then), r.block(s.Else)
+		s.Condition = r.condition(s.Condition)
+		s.Then = r.block(s.Then)
+		s.Else = r.block(s.Else)
 	case *ast.ReturnStmt:
 		s.Exprs = r.values(s.Exprs...)
 	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
@@ -115,17 +123,24 @@ func (r *rewriter) loop(stmt ast.Stmt) ast.Stmt {
 	defer func() { r.fn.registers -= hidden }()
 	switch s := stmt.(type) {
 	case *ast.WhileStmt:
-		s.Condition, s.Stmts = r.condition(s.Condition), r.block(s.Stmts)
+		s.Condition = r.condition(s.Condition)
+		s.Stmts = r.block(s.Stmts)
 	case *ast.RepeatStmt:
-		r.scoped(func() { s.Stmts, s.Condition = r.statements(s.Stmts), r.condition(s.Condition) })
+		r.scoped(func() {
+			s.Stmts = r.statements(s.Stmts)
+			s.Condition = r.condition(s.Condition)
+		})
 	case *ast.NumberForStmt:
-		s.Init, s.Limit, s.Step = r.loopBound(s.Init, "initial value"), r.loopBound(s.Limit, "limit"), r.loopBound(s.Step, "step")
+		s.Init = r.loopBound(s.Init, "initial value")
+		s.Limit = r.loopBound(s.Limit, "limit")
+		s.Step = r.loopBound(s.Step, "step")
 		s.Stmts = r.block(s.Stmts, s.Name)
 	case *ast.GenericForStmt:
 		// Only a call makes the compiler initialize all three control variables.
 		all := r.operator("identity", r.values(s.Exprs...)...)
 		all.AdjustRet = false
-		s.Exprs, s.Stmts = []ast.Expr{all}, r.block(s.Stmts, s.Names...)
+		s.Exprs = []ast.Expr{all}
+		s.Stmts = r.block(s.Stmts, s.Names...)
 	}
 	if closures == r.closures {
 		return stmt

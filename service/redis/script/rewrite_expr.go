@@ -65,7 +65,8 @@ func (r *rewriter) values(list ...ast.Expr) []ast.Expr {
 // each rewrites a list in place. It loads nil as a constant, because the compiler merges
 // consecutive LOADNIL instructions even if a jump lands between them.
 func (r *rewriter) each(list []ast.Expr) []ast.Expr {
-	fn, registers := r.fn, r.fn.registers
+	fn := r.fn
+	registers := r.fn.registers
 	defer func() { fn.registers = registers }()
 	for i, e := range list {
 		fn.registers = registers + 2 + i // with a function, and its object or shape
@@ -104,7 +105,8 @@ func (r *rewriter) expr(expr ast.Expr) ast.Expr {
 		r.fn.usesVarargs = true
 	case *ast.AttrGetExpr:
 		_, named := e.Key.(*ast.StringExpr)
-		e.Object, e.Key = r.expr(e.Object), r.expr(e.Key)
+		e.Object = r.expr(e.Object)
+		e.Key = r.expr(e.Key)
 		if !named {
 			return r.operator("get", e.Object, e.Key)
 		}
@@ -114,19 +116,23 @@ func (r *rewriter) expr(expr ast.Expr) ast.Expr {
 		if e.Func != nil {
 			e.Func = r.expr(e.Func)
 		} else {
-			e.Receiver, e.Method = r.expr(e.Receiver), unalias(e.Method)
+			e.Receiver = r.expr(e.Receiver)
+			e.Method = unalias(e.Method)
 			r.constant(e.Method)
 		}
 		e.Args = r.values(e.Args...)
 	case *ast.LogicalOpExpr:
-		e.Lhs, e.Rhs = r.condition(e.Lhs), r.condition(e.Rhs)
+		e.Lhs = r.condition(e.Lhs)
+		e.Rhs = r.condition(e.Rhs)
 	case *ast.RelationalOpExpr:
 		both := r.values(e.Lhs, e.Rhs)
-		e.Lhs, e.Rhs = both[0], both[1]
+		e.Lhs = both[0]
+		e.Rhs = both[1]
 	case *ast.StringConcatOpExpr:
 		return r.concatenation(e)
 	case *ast.ArithmeticOpExpr:
-		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
+		e.Lhs = r.expr(e.Lhs)
+		e.Rhs = r.expr(e.Rhs)
 		if e.Operator == "%" {
 			return r.operator("mod", e.Lhs, e.Rhs)
 		}
@@ -157,14 +163,16 @@ func (r *rewriter) concatenation(e *ast.StringConcatOpExpr) ast.Expr {
 	var parts []ast.Expr
 	var last ast.Expr
 	for ; e != nil; e, _ = last.(*ast.StringConcatOpExpr) {
-		parts, last = append(parts, e.Lhs), e.Rhs
+		parts = append(parts, e.Lhs)
+		last = e.Rhs
 	}
 	return r.operator("concat", r.values(append(parts, single(last))...)...)
 }
 
 // chain returns a chain of calls that builds a table, or returns the fields as a list; see tableBuilder.
 func (r *rewriter) chain(fields []*ast.Field, list bool) ast.Expr {
-	chain, perCall := r.placeholder("table"), min(max((variableRegisters-r.fn.registers)/6, 1), fieldsPerCall)
+	chain := r.placeholder("table")
+	perCall := min(max((variableRegisters-r.fn.registers)/6, 1), fieldsPerCall)
 	for calls := 0; ; calls++ {
 		if perCall < fieldsPerCall {
 			r.charge(calls) // bounds the compiler's recursion
@@ -174,9 +182,11 @@ func (r *rewriter) chain(fields []*ast.Field, list bool) ast.Expr {
 		for ; len(fields) > 0 && len(shape) < perCall; fields = fields[1:] {
 			switch f := fields[0]; {
 			case f.Key != nil:
-				shape, args = append(shape, keyedField), append(args, f.Key, single(f.Value))
+				shape = append(shape, keyedField)
+				args = append(args, f.Key, single(f.Value))
 			case len(fields) > 1:
-				shape, args = append(shape, listField), append(args, single(f.Value))
+				shape = append(shape, listField)
+				args = append(args, single(f.Value))
 			default:
 				args = append(args, f.Value)
 			}
@@ -197,7 +207,8 @@ func (r *rewriter) chain(fields []*ast.Field, list bool) ast.Expr {
 func (r *rewriter) function(e *ast.FunctionExpr) ast.Expr {
 	const functionCost = 20_000 // the compiler preallocates about 16 KiB
 	r.charge(functionCost)
-	outer, variables := r.fn, e.ParList.Names
+	outer := r.fn
+	variables := e.ParList.Names
 	r.fn = &functionScope{constants: map[string]bool{}}
 	if e.ParList.HasVargs {
 		variables = append(slices.Clip(variables), "arg")

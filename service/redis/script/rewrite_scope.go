@@ -23,11 +23,15 @@ type local struct {
 
 // scoped calls f in a new scope that starts with the given variables.
 func (r *rewriter) scoped(f func(), variables ...string) {
-	locals, registers, spill := len(r.locals), r.fn.registers, r.spill
+	locals := len(r.locals)
+	registers := r.fn.registers
+	spill := r.spill
 	r.spill = ""
 	r.add("", variables...)
 	f()
-	r.locals, r.fn.registers, r.spill = r.locals[:locals], registers, spill
+	r.locals = r.locals[:locals]
+	r.fn.registers = registers
+	r.spill = spill
 }
 
 func (r *rewriter) add(table string, names ...string) {

@@ -32,7 +32,8 @@ func normalize(source string) string {
 		if at == nil {
 			return out.String() + source
 		}
-		text, rest := source[at[0]:at[1]], source[at[1]:]
+		text := source[at[0]:at[1]]
+		rest := source[at[1]:]
 		switch bracket := strings.TrimPrefix(text, "--"); {
 		case len(bracket) > 1 && bracket[0] == '[' && strings.TrimLeft(bracket[1:], "=") == "[":
 			end := strings.ReplaceAll(bracket, "[", "]")

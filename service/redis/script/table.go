@@ -91,7 +91,7 @@ func (c call) rawSet(t *lua.LTable, key, v lua.LValue) {
 		for ; length > 0 && t.RawGetInt(length) == lua.LNil; length-- {
 			t.Remove(length)
 		}
-		if p := partsOf(t); length == 0 || refills && i <= p.k2i[arrayStart] {
+		if p := partsOf(t); length == 0 || (refills && i <= p.k2i[arrayStart]) {
 			delete(p.k2i, arrayStart)
 		}
 	case isIndex && i == length+1:

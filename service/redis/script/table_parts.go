@@ -75,23 +75,29 @@ func (m *machine) compact(t *lua.LTable) {
 		return
 	}
 	m.step(len(p.keys))
-	fresh, last := emptyTable(0, len(p.strdict)), p.k2i[lastDeleted]-1
+	fresh := emptyTable(0, len(p.strdict))
+	last := p.k2i[lastDeleted] - 1
 	for at, key := range p.keys {
-		if v := t.RawGetH(key); v != lua.LNil || at == last && key != lua.LNil {
+		isLastDeleted := at == last && key != lua.LNil
+		if v := t.RawGetH(key); v != lua.LNil || isLastDeleted {
 			fresh.RawSetH(key, lua.LTrue)
 			fresh.RawSetH(key, v)
 		}
 	}
 	f := partsOf(fresh)
-	p.dict, p.strdict, p.keys, p.k2i = f.dict, f.strdict, f.keys, f.k2i
+	p.dict = f.dict
+	p.strdict = f.strdict
+	p.keys = f.keys
+	p.k2i = f.k2i
 }
 
 // next returns the entry after key: first the array, then the other keys in insertion order.
 func (m *machine) next(t *lua.LTable, key lua.LValue) (_, v lua.LValue) {
 	p := partsOf(t)
 	i, isIndex := arrayIndex(key)
-	if key == lua.LNil || isIndex && i < len(p.array) {
-		if i = m.skip(p, arrayStart, i, len(p.array), func(at int) bool { return p.array[at] == lua.LNil }); i < len(p.array) {
+	if key == lua.LNil || (isIndex && i < len(p.array)) {
+		i = m.skip(p, arrayStart, i, len(p.array), func(at int) bool { return p.array[at] == lua.LNil })
+		if i < len(p.array) {
 			return lua.LNumber(i + 1), p.array[i]
 		}
 	} else if isIndex {
@@ -101,7 +107,11 @@ func (m *machine) next(t *lua.LTable, key lua.LValue) (_, v lua.LValue) {
 	if known {
 		at++
 	}
-	if at = m.skip(p, keysStart, at, len(p.keys), func(at int) bool { v = t.RawGetH(p.keys[at]); return v == lua.LNil }); at >= len(p.keys) {
+	at = m.skip(p, keysStart, at, len(p.keys), func(at int) bool {
+		v = t.RawGetH(p.keys[at])
+		return v == lua.LNil
+	})
+	if at >= len(p.keys) {
 		return lua.LNil, lua.LNil
 	}
 	if i, ok := p.keys[at].(sparseIndex); ok {

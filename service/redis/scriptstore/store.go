@@ -84,7 +84,8 @@ func UpdateIndex(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, evicted
 		records = slices.Collect(slices.Chunk(old.Value, recordBytes))
 	}
 	listed := func(record []byte) bool { return bytes.Contains(args[1], record[1:]) }
-	adding, class := string(args[0]) == "add", scriptTag(args[1][0]).class()
+	adding := string(args[0]) == "add"
+	class := scriptTag(args[1][0]).class()
 	if adding && class == Evaluated && slices.ContainsFunc(records, listed) {
 		return old, nil, nil
 	}
@@ -97,7 +98,8 @@ func UpdateIndex(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, evicted
 				room--
 			}
 			if room < 0 {
-				evicted, records = record[1:], slices.Delete(records, i, i+1)
+				evicted = record[1:]
+				records = slices.Delete(records, i, i+1)
 				break
 			}
 		}
@@ -131,7 +133,8 @@ func (s *Store) cached(sha string) (source []byte, known, stale bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k, known := s.known[sha]
-	if stale = known && time.Since(k.checked) > scriptRecheck; stale {
+	stale = known && time.Since(k.checked) > scriptRecheck
+	if stale {
 		s.known[sha] = knownScript{k.source, time.Now()}
 	}
 	return k.source, known, stale
@@ -141,7 +144,8 @@ func (s *Store) remember(sha string, source []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, known := s.known[sha]; !known && (s.known == nil || s.size+len(source) > script.CacheBytes()) {
-		s.known, s.size = map[string]knownScript{}, 0
+		s.known = map[string]knownScript{}
+		s.size = 0
 	}
 	if _, known := s.known[sha]; !known {
 		s.size += len(source) + knownOverhead

@@ -76,7 +76,8 @@ func (s *Store) due(class Class, size, limit int) bool {
 	if s.credit == nil {
 		s.credit = map[Class]int{}
 	}
-	if s.credit[class] -= size; s.credit[class] >= 0 {
+	s.credit[class] -= size
+	if s.credit[class] >= 0 {
 		return false
 	}
 	s.credit[class] = limit / 8
@@ -108,7 +109,8 @@ func (s *Store) trim(c Cluster, class Class, added *script.Program) error {
 		if string(record[1:]) != added.SHA {
 			read := scriptOp(kv.Get, "script/"+string(record[1:]))
 			opkind.OmitValue(&read)
-			scripts, reads = append(scripts, stored{record: record}), append(reads, read)
+			scripts = append(scripts, stored{record: record})
+			reads = append(reads, read)
 		}
 	}
 	if excess <= 0 || len(reads) == 0 {
@@ -121,13 +123,15 @@ func (s *Store) trim(c Cluster, class Class, added *script.Program) error {
 	for i := range scripts {
 		scripts[i].saved = replies[i].Entry.Version
 		if replies[i].Err != nil { // its write has failed, or is in progress
-			scripts[i].saved, excess = kv.Version{Time: math.MaxUint64}, excess-scriptTag(scripts[i].record[0]).size()
+			scripts[i].saved = kv.Version{Time: math.MaxUint64}
+			excess -= scriptTag(scripts[i].record[0]).size()
 		}
 	}
 	slices.SortFunc(scripts, func(a, b stored) int { return a.saved.Compare(b.saved) })
 	var oldest [][]byte
 	for ; excess > 0 && len(scripts) > 0; scripts = scripts[1:] {
-		oldest, excess = append(oldest, scripts[0].record), excess-scriptTag(scripts[0].record[0]).size()
+		oldest = append(oldest, scripts[0].record)
+		excess -= scriptTag(scripts[0].record[0]).size()
 	}
 	return removeScripts(c, oldest)
 }
