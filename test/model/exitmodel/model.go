@@ -222,7 +222,7 @@ func (c Config) ask(s state, i, voter int, emit emitter) {
 	if answer == exited {
 		return
 	}
-	if answer == running || answer == voting && c.Flaw == VoteWhileExiting {
+	if answer == running || (answer == voting && c.Flaw == VoteWhileExiting) {
 		s.nodes[i].staying |= only(voter)
 	}
 	if voter == proposer {
@@ -239,8 +239,10 @@ func (c Config) ask(s state, i, voter int, emit emitter) {
 // followRing lets a node learn and acknowledge the next ring.
 func (c Config) followRing(s state, i int, emit emitter) {
 	current := s.nodes[i].phase
+	if s.change != decided || current == exited {
+		return
+	}
 	switch {
-	case s.change != decided || current == exited:
 	case !s.knows.has(i):
 		s.knows |= only(i)
 		emit(&s, step{Node: i, Does: "learns the ring"})
@@ -252,8 +254,10 @@ func (c Config) followRing(s state, i int, emit emitter) {
 
 // propose emits the steps of the ring change.
 func (c Config) propose(s state, emit emitter) {
+	if c.Next == nil {
+		return
+	}
 	switch {
-	case c.Next == nil:
 	case s.change == idle:
 		s.change = proposing
 		if c.Flaw != ProposeUnchecked {

@@ -81,7 +81,8 @@ func CheckFrozen(flaw Flaw) (survives bool, err error) {
 		Key:     func(s *frozenState) frozenState { return *s },
 		Expand: func(s *frozenState, emit func(*frozenState, string)) error {
 			if s.step == succeeded {
-				survives = survives || s.pageMissing && s.found.seq == s.read[1].lastWrite
+				onlyInSecond := s.pageMissing && s.found.seq == s.read[1].lastWrite
+				survives = survives || onlyInSecond
 				if s.found != s.want {
 					return errors.New("the export has a page from another moment")
 				}

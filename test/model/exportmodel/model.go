@@ -90,8 +90,10 @@ func Check(flaw Flaw) (states int, survives bool, err error) {
 			if s.done {
 				return nil
 			}
-			first, second := s.executors[0], s.executors[1]
-			survives = survives || second.open && first.lastWrite > 0 && second.lastWrite > first.lastWrite
+			first := s.executors[0]
+			second := s.executors[1]
+			bothWrote := first.lastWrite > 0 && second.lastWrite > first.lastWrite
+			survives = survives || (second.open && bothWrote)
 			for i := range s.current + 1 {
 				s.execute(i, flaw, emit)
 				s.forward(i, flaw, emit)

@@ -114,8 +114,10 @@ func (sc Scenario) stepScan(s *state, step stepper) {
 			l.answerUnlessDoubtful()
 		}
 	}
+	if s.listing.hasMetClaim && found.isClaimed && sc.inBatch(s, int(found.holder)) >= 0 {
+		return // The read waits for the batch.
+	}
 	switch {
-	case s.listing.hasMetClaim && found.isClaimed && sc.inBatch(s, int(found.holder)) >= 0: // The read waits for the batch.
 	case s.listing.hasMetClaim:
 		step("read a key at its executor", func(s *state) { take(&s.listing, found.committed) })
 	case found.isClaimed:
@@ -195,7 +197,8 @@ func (sc Scenario) collect(s *state) {
 			continue
 		}
 		for i, k := range sc.Txns[t].Keys {
-			isEarlier := saved.stamp+1 < l.undoneAt[k] || saved.stamp+1 == l.undoneAt[k] && saved.before[i] < l.page[k]
+			winsTie := saved.stamp+1 == l.undoneAt[k] && saved.before[i] < l.page[k]
+			isEarlier := saved.stamp+1 < l.undoneAt[k] || winsTie
 			if l.undoneAt[k] == 0 || isEarlier {
 				l.page[k] = saved.before[i]
 				l.undoneAt[k] = saved.stamp + 1

@@ -78,7 +78,8 @@ func (s *directState) expand(r uint8, flaw Flaw, emit func(*directState, string)
 	step := func(name string, change func(*directState)) {
 		next := *s
 		change(&next)
-		next.existed = next.existed || next.steps == roundSteps && next.holders() >= majority
+		heldBetweenRounds := next.steps == roundSteps && next.holders() >= majority
+		next.existed = next.existed || heldBetweenRounds
 		emit(&next, name+[replicas]string{" at A", " at B", " at C"}[r])
 	}
 	for at := max(s.held[r], s.threshold[r]) + 1; at <= tombstoneTime; at++ {
@@ -100,11 +101,12 @@ func (s *directState) expand(r uint8, flaw Flaw, emit func(*directState, string)
 	}
 	findsEntry := !begins && !ends && s.held[r] != 0
 	compares := ends && flaw != EarlyThreshold && flaw != LateThreshold
-	if !mayAnswer || findsEntry || compares && s.reported[round][answer] != s.threshold[r] {
+	thresholdMoved := compares && s.reported[round][answer] != s.threshold[r]
+	if !mayAnswer || findsEntry || thresholdMoved {
 		return
 	}
 	step("read", func(s *directState) {
-		if begins || ends && flaw == LateThreshold {
+		if begins || (ends && flaw == LateThreshold) {
 			s.reported[round][answer] = s.threshold[r]
 		}
 		s.asked = r

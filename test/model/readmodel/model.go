@@ -140,8 +140,11 @@ func (x expansion) run() error {
 
 // read emits the reader's next step on a key. There is none if the reader would turn to the executor.
 func (x expansion) read(key int, name string) {
-	switch s := x.from; {
-	case !x.usable(s.stored[key]):
+	s := x.from
+	if !x.usable(s.stored[key]) {
+		return
+	}
+	switch {
 	case s.reads[key] == 0:
 		x.readFirst(key, name)
 	case s.reads[key] == 1:
@@ -165,7 +168,7 @@ func (x expansion) validate(key int, name string) {
 	s := x.from
 	found := s.stored[key]
 	mayValidate := s.reads[1-key] > 0 || x.flaw == EarlyValidate
-	unchanged := found == s.first[key] || x.flaw == IgnoreExpiry && found.version == s.first[key].version
+	unchanged := found == s.first[key] || (x.flaw == IgnoreExpiry && found.version == s.first[key].version)
 	if mayValidate && unchanged {
 		x.step("validate "+name, func(s *state) { s.reads[key]++ })
 	}

@@ -37,14 +37,16 @@ func (x expansion) readInOrder(key int, name string) {
 	}
 
 	inPrefix := x.usable(s.first[key]) && (x.usable(s.first[0]) || x.flaw == KeepLater)
-	switch {
-	case !inPrefix:
-	case leads, x.flaw == NoSecondRound:
-		x.step("accept "+name, func(s *state) { s.reads[key]++ })
-	default:
-		x.validate(key, name)
+	if inPrefix {
+		if leads || x.flaw == NoSecondRound {
+			x.step("accept "+name, func(s *state) { s.reads[key]++ })
+		} else {
+			x.validate(key, name)
+		}
 	}
-	if leads && !inPrefix || !leads && s.reads[0] == 2 {
+	leadsUnusable := leads && !inPrefix
+	followsFinal := !leads && s.reads[0] == 2
+	if leadsUnusable || followsFinal {
 		x.repeat(key, name)
 	}
 }

@@ -46,9 +46,11 @@ func (c *collector) damageSteps() {
 // heal adds the damaged replica's next steps toward voting again.
 func (c *collector) heal() {
 	d := c.from.damage
+	if d.healing == voting {
+		return
+	}
 	read, _ := c.rings()
 	switch {
-	case d.healing == voting:
 	case d.healing == draining:
 		c.step(d.node, "has drained the replicas", 0, 0, c.drain)
 	case d.copy.sources == 0:

@@ -4,15 +4,18 @@ import "slices"
 
 // agree reports whether a comparison below a threshold finds nothing left to repair.
 func (c *collector) agree(a, b nodeID, threshold uint8) bool {
-	x, y := c.from.copies[a], c.from.copies[b]
+	x := c.from.copies[a]
+	y := c.from.copies[b]
 	switch {
 	case x.entry == y.entry, x.version >= threshold && y.version >= threshold:
 		return true
 	case c.Weaken == CompareOnlyOld:
-		return x.version == 0 && y.version >= threshold || y.version == 0 && x.version >= threshold
+		onlyYHasNew := x.version == 0 && y.version >= threshold
+		onlyXHasNew := y.version == 0 && x.version >= threshold
+		return onlyYHasNew || onlyXHasNew
 	}
 	// A digest does not show a loss.
-	return c.Weaken == NoCompare || c.from.lost && !c.from.rewrote
+	return c.Weaken == NoCompare || (c.from.lost && !c.from.rewrote)
 }
 
 type passStep struct {
@@ -48,23 +51,31 @@ func (c *collector) plan(p Pass) (steps []passStep) {
 
 func (c *collector) passes() {
 	for i, p := range c.Passes {
-		steps, at, threshold := c.plan(p), c.from.passes[i].step, uint8(4+2*i)
-		if int(at) == len(steps) || p.Joint && !c.from.rebalancing {
+		steps := c.plan(p)
+		at := c.from.passes[i].step
+		threshold := uint8(4 + 2*i)
+		if int(at) == len(steps) || (p.Joint && !c.from.rebalancing) {
 			continue
 		}
-		next, leader := steps[at], slices.Collect(p.Leader.all())[0]
-		if !p.Joint && c.from.ringFenced.has(next.node) || next.text == comparing && !c.agree(leader, next.node, threshold) {
+		next := steps[at]
+		leader := slices.Collect(p.Leader.all())[0]
+		if !p.Joint && c.from.ringFenced.has(next.node) {
+			continue
+		}
+		if next.text == comparing && !c.agree(leader, next.node, threshold) {
 			continue
 		}
 		if !c.answers(next, leader, threshold) || c.from.passes[i].gaveUp() {
 			continue
 		}
 		c.step(next.node, next.text, threshold, p.Leader, func(s *collectionState) {
-			t, r := &s.passes[i], &s.copies[next.node]
+			t := &s.passes[i]
+			r := &s.copies[next.node]
 			if e := s.copies[leader].entry; at == 0 && e.deleted && e.version < threshold {
 				t.found = e.version
 			}
-			switch t.step++; next.text {
+			t.step++
+			switch next.text {
 			case raising:
 				r.threshold = max(r.threshold, threshold)
 			case marking:
@@ -101,7 +112,10 @@ func (c *collector) answers(step passStep, leader nodeID, threshold uint8) bool 
 	return true
 }
 
-func (r *copyState) adopt(mark uint8) { r.mark, r.active = max(r.mark, mark), max(r.active, mark) }
+func (r *copyState) adopt(mark uint8) {
+	r.mark = max(r.mark, mark)
+	r.active = max(r.active, mark)
+}
 
 // catchUp lets a replica take over another's active mark: threshold, comparison, mark.
 func (c *collector) catchUp() {
@@ -135,9 +149,11 @@ func (c *collector) catchUp() {
 // rebalance syncs the new ring's replicas one after the other. Each copies from its sources, takes
 // their highest threshold, compares with them again, and takes their highest mark.
 func (c *collector) rebalance() {
+	if c.from.synced == c.Next {
+		return
+	}
 	t := c.from.sync
 	switch {
-	case c.from.synced == c.Next:
 	case !c.from.rebalancing:
 		c.step(0, "starts the rebalance", 0, 0, func(s *collectionState) { s.rebalancing = true })
 	case t.sources == 0:
@@ -146,15 +162,22 @@ func (c *collector) rebalance() {
 			return
 		}
 		if c.Full.has(n) {
-			c.step(n, "is full and skips its sync", 0, 0, func(s *collectionState) { s.synced, s.ringFenced = s.synced|n.set(), s.ringFenced|n.set() })
+			c.step(n, "is full and skips its sync", 0, 0, func(s *collectionState) {
+				s.synced |= n.set()
+				s.ringFenced |= n.set()
+			})
 			return
 		}
 		for _, sources := range subsets(c.Replicas, c.Replicas.size()-c.Replicas.majority()+1) {
 			if sources == n.set() {
-				c.step(n, "has nothing to copy", 0, 0, func(s *collectionState) { s.synced, s.ringFenced = s.synced|sources, s.ringFenced|sources })
+				c.step(n, "has nothing to copy", 0, 0, func(s *collectionState) {
+					s.synced |= sources
+					s.ringFenced |= sources
+				})
 			} else if sources.has(n) || !c.Replicas.has(n) {
 				c.step(n, "starts to sync from @", 0, sources, func(s *collectionState) {
-					s.sync, s.ringFenced = task{node: n, sources: sources &^ n.set()}, s.ringFenced|n.set()
+					s.sync = task{node: n, sources: sources &^ n.set()}
+					s.ringFenced |= n.set()
 				})
 			}
 		}
@@ -183,7 +206,8 @@ func (s *collectionState) progress(purpose copyPurpose) *task {
 func (c *collector) copyStep(t task, purpose copyPurpose) {
 	sources := slices.Collect(t.sources.all())
 	source := sources[int(t.step)%len(sources)]
-	own, theirs := c.from.copies[t.node], c.from.copies[source]
+	own := c.from.copies[t.node]
+	theirs := c.from.copies[source]
 	if purpose == healingCopy && c.Weaken == HealsWithoutThreshold {
 		theirs = copyState{entry: theirs.entry}
 	}
@@ -207,7 +231,7 @@ func (c *collector) copyStep(t task, purpose copyPurpose) {
 		})
 	case round == 1:
 		// The implementation checks tombstones in every copy. Only healing is known to need that.
-		checked := own.live() || purpose == healingCopy && c.Weaken != TombstonesUnchecked
+		checked := own.live() || (purpose == healingCopy && c.Weaken != TombstonesUnchecked)
 		blocked := checked && own.version > theirs.version && own.version < theirs.threshold
 		if c.Weaken == SyncUnchecked && !c.outranks(theirs, own) {
 			blocked = false

@@ -19,7 +19,7 @@ func (c *collector) accepts(r copyState, e entry) bool {
 	case e.version >= r.threshold:
 		return true
 	case e.live():
-		return c.Weaken == NoThreshold || c.Weaken == LateOverwrites && r.live()
+		return c.Weaken == NoThreshold || (c.Weaken == LateOverwrites && r.live())
 	case r.live():
 		return c.Weaken == LateTombstones
 	}
@@ -68,12 +68,14 @@ func (c *collector) reads() error {
 			continue
 		}
 		for _, more := range subsets(newest, newest.majority()) {
-			if read == newest && more != asked || more&c.abstaining() != 0 {
+			needlessQuorum := read == newest && more != asked
+			if needlessQuorum || more&c.abstaining() != 0 {
 				continue
 			}
 			e, _ := c.newest(asked | more)
 			c.step(0, "rewrites write # on @", e.origin, asked|more, func(s *collectionState) {
-				s.rewrote, s.visible = true, max(s.visible, e.origin)
+				s.rewrote = true
+				s.visible = max(s.visible, e.origin)
 				for n := range (asked | more).all() {
 					s.copies[n].entry = entry{rewritten, e.origin, e.deleted}
 				}
@@ -105,10 +107,13 @@ func (c *collector) deliveries() {
 		}
 	}
 	for n := range (read | newest).all() {
-		r, drop := c.from.copies[n], func(s *collectionState) { s.copies[n].entry = entry{} }
+		r := c.from.copies[n]
+		drop := func(s *collectionState) { s.copies[n].entry = entry{} }
 		for _, e := range c.reaching(n, offered) {
+			if !c.accepts(r, e) || (c.from.lost && e.version != rewritten) {
+				continue
+			}
 			switch {
-			case !c.accepts(r, e), c.from.lost && e.version != rewritten:
 			case !c.abstaining().has(n), c.Weaken == StoresWhileDamaged:
 				c.step(n, "stores version #", e.version, 0, func(s *collectionState) { c.store(s, n, e) })
 			case c.takesFromSource(e):
@@ -138,7 +143,8 @@ func (c *collector) store(s *collectionState, n nodeID, e entry) {
 	if e.version == rewritten || e.version < s.visible {
 		return
 	}
-	if s.stored[e.version] |= n.set(); c.quorum(s.stored[e.version]) {
+	s.stored[e.version] |= n.set()
+	if c.quorum(s.stored[e.version]) {
 		s.visible = e.version
 	}
 	for older := range s.visible + 1 { // forget what no longer matters
@@ -148,7 +154,9 @@ func (c *collector) store(s *collectionState, n nodeID, e entry) {
 
 // flush deletes without a tombstone, regardless of thresholds, as eviction does too.
 func (s *collectionState) flush() {
-	s.flushed, s.visible, s.deletes = true, max(s.visible, deletion), s.deletes|1<<deletion
+	s.flushed = true
+	s.visible = max(s.visible, deletion)
+	s.deletes |= 1 << deletion
 	for n := range s.copies {
 		if s.copies[n].version <= deletion {
 			s.copies[n].entry = entry{}

@@ -43,7 +43,7 @@ func (c *collector) unanimousPass() {
 		if held == deletion {
 			c.step(n, "confirms the tombstone", 0, 0, func(s *collectionState) { s.unanimous.confirmed |= n.set() })
 		}
-		refuses := c.from.ringFenced.has(n) || u.informed.has(n) && c.Weaken != ThresholdOfOldRing
+		refuses := c.from.ringFenced.has(n) || (u.informed.has(n) && c.Weaken != ThresholdOfOldRing)
 		if u.confirmed == replicas && (c.Lagging || !refuses) {
 			c.step(n, raising, threshold, 0, func(s *collectionState) {
 				s.copies[n].threshold = max(s.copies[n].threshold, threshold)

@@ -81,8 +81,10 @@ func (m *model) damageSteps(s *state, out *successors) {
 // heal adds n's next steps toward voting again.
 func (m *model) heal(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
+	if self.healing == voting {
+		return
+	}
 	switch {
-	case self.healing == voting:
 	case self.healing == draining:
 		m.drain(s, n, out)
 	case self.copied.size() >= m.copiesNeeded(self):

@@ -11,7 +11,8 @@ func (m *model) faultSteps(s *state, out *successors) {
 		}
 		if m.MayFail.has(n) && s.failed == 0 {
 			next := out.add(n, "fails and loses its store", 0, 0)
-			next.failed, next.nodes[n].value = n.set(), 0
+			next.failed = n.set()
+			next.nodes[n].value = 0
 			m.crash(next, n)
 		}
 	}

@@ -39,7 +39,8 @@ func (r read) withReplies(s *state, replicas Set) read {
 	for n := range replicas.all() {
 		switch val := s.nodes[n].value; {
 		case val > r.newest:
-			r.newest, r.holders = val, n.set()
+			r.newest = val
+			r.holders = n.set()
 		case val == r.newest:
 			r.holders |= n.set()
 		}
@@ -79,7 +80,8 @@ func (m *model) slowReadSteps(s *state, out *successors) {
 				continue
 			}
 			next := out.add(n, "starts a slow read", 0, 0)
-			next.read, next.readStarted = s.newRead(n), true
+			next.read = s.newRead(n)
+			next.readStarted = true
 		}
 	}
 	for coordinator := range s.read.coordinator.all() {
@@ -101,8 +103,10 @@ func (m *model) finishRead(s *state, r read) {
 	if m.weakened(WriteBackToOneRing) {
 		r.live = span{r.ring, r.ring}
 	}
+	if r.newest <= s.visible {
+		return
+	}
 	switch {
-	case r.newest <= s.visible:
 	case m.jointQuorum(r.holders, r.live), m.weakened(NoWriteBack):
 		s.visible = r.newest
 	case s.writes[writeBack].coordinator == 0:

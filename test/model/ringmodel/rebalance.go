@@ -20,7 +20,8 @@ func (m *model) rebalanceSteps(s *state, out *successors) {
 
 // chooseRing stands for a Paxos instance that n proposes. At first, only n knows the result.
 func (m *model) chooseRing(s *state, n nodeID, out *successors) {
-	voters, live := m.ring(s.chosen).Members, s.nodes[n].live
+	voters := m.ring(s.chosen).Members
+	live := s.nodes[n].live
 	mayBegin := m.Overlap || s.vetoed || live.oldest == s.chosen
 	ready := live.newest == s.chosen && mayBegin && !m.lacksVeto(s)
 	if ready && s.chosen < m.last() && voters.has(n) && (^s.failed).hasMajorityOf(voters) {
@@ -58,7 +59,8 @@ func (m *model) learn(s *state, n nodeID, v version) {
 				oldest = min(oldest, peer.live.oldest)
 			}
 		}
-		self.live.oldest, self.done = oldest, oldest
+		self.live.oldest = oldest
+		self.done = oldest
 	}
 	if !m.union(self.live).Replicas.has(n) && m.union(span{self.live.newest + 1, v}).Replicas.has(n) {
 		self.value = 0 // a partition is emptied before it is regained
@@ -125,7 +127,7 @@ func (m *model) dropRings(s *state, n nodeID, out *successors) {
 		}
 		awaited := m.awaited(self, v)
 		allDone := s.reached(awaited, done, v) && awaited&m.formerCoordinators(s, v) == 0
-		if allDone || m.ByMajority && m.jointQuorum(s.having(done, v), span{self.live.oldest, v}) {
+		if allDone || (m.ByMajority && m.jointQuorum(s.having(done, v), span{self.live.oldest, v})) {
 			out.add(n, "drops the rings before #", uint8(v), 0).nodes[n].live.oldest = v
 		}
 	}

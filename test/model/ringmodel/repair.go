@@ -160,7 +160,7 @@ func (x *repairSearch) step(e event, change func(*repairState)) {
 	}
 	inOld := s.stage == onNewRing || s.confirmed.hasMajorityOf(x.Old)
 	inNew := s.stage == syncing || s.confirmed.hasMajorityOf(x.New)
-	if s.visible || inOld && inNew {
+	if s.visible || (inOld && inNew) {
 		s.visible = true
 		s.confirmed = 0
 	}
@@ -304,9 +304,11 @@ func (x *repairSearch) promisers() Set {
 // answerRewrite adds n's answer to the prepare or accept round.
 func (x *repairSearch) answerRewrite(n nodeID) {
 	r := x.from.replicas[n]
+	if !r.accepts(firstBallot) {
+		return
+	}
 	isIntact := r.healing == voting
 	switch proposed := x.from.round.proposed; {
-	case !r.accepts(firstBallot):
 	case proposed && isIntact:
 		x.step(event{actor: n, text: "stores the rewrite"}, func(s *repairState) { s.replicas[n].held = firstBallot })
 	case !proposed && x.promisers().has(n):

@@ -24,7 +24,8 @@ func Check(scenario Scenario) (states int, err error) {
 // would skip a state; with ten million states, the odds are below one in 10,000, and each run uses a
 // new seed.
 func (m *model) check() (int, error) {
-	seed, renamings := maphash.MakeSeed(), m.symmetries()
+	seed := maphash.MakeSeed()
+	renamings := m.symmetries()
 	var out successors
 	return search.Space[state, uint64, event]{
 		Initial: []state{m.initial()},
@@ -53,7 +54,8 @@ func (m *model) check() (int, error) {
 // Rebalance steps cannot repeat indefinitely, so progress holds unless they run out early. That is
 // ErrStuck, except while a request that will time out holds up an acknowledgement.
 func (m *model) steps(s *state, out *successors) ([]step, error) {
-	out.from, out.steps = *s, out.steps[:0]
+	out.from = *s
+	out.steps = out.steps[:0]
 	m.rebalanceSteps(s, out)
 	halted := len(out.steps) == 0 && !m.complete(s)
 	if halted && s.reached(m.serving(s), acked, s.chosen) && !m.healingMayWait(s) {

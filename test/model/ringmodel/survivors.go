@@ -22,7 +22,8 @@ type Rewrite struct {
 // MajorityOrSurvivors is the rule for [Rewrite.Enough]. All survivors together can stand in for a
 // majority if they intersect every majority.
 func MajorityOrSurvivors(some, old, survivors Set) bool {
-	return some.hasMajorityOf(old) || some&survivors == survivors && !(old&^survivors).hasMajorityOf(old)
+	survivorsSuffice := some&survivors == survivors && !(old &^ survivors).hasMajorityOf(old)
+	return some.hasMajorityOf(old) || survivorsSuffice
 }
 
 type rewriteState struct {
@@ -55,7 +56,7 @@ func CheckRewrite(r Rewrite) (states int, err error) {
 				final = final && next == *s
 				emit(&next, next) // a counterexample lists states
 			}
-			if s.starved || final && !r.synced(*s) {
+			if s.starved || (final && !r.synced(*s)) {
 				return ErrStuck
 			}
 			return nil
@@ -74,10 +75,15 @@ func (r Rewrite) steps(s rewriteState) (out []rewriteState) {
 	for n := range ((r.Old | r.New) &^ s.failed).all() {
 		takes := func(v uint8) bool { return v > s.held[n] && v >= s.promised[n] }
 		step(!r.New.has(n), func(s *rewriteState) { s.failed |= n.set() })
-		step(r.Old.has(n) && takes(2), func(s *rewriteState) { s.held[n], s.written = 2, s.written|n.set() })
+		step(r.Old.has(n) && takes(2), func(s *rewriteState) {
+			s.held[n] = 2
+			s.written |= n.set()
+		})
 		step(takes(3), func(s *rewriteState) { s.promised[n] = 3 })
 		step(!s.proposed, func(s *rewriteState) {
-			s.promised[n], s.prepared, s.found = 4, s.prepared|n.set(), max(s.found, s.held[n])
+			s.promised[n] = 4
+			s.prepared |= n.set()
+			s.found = max(s.found, s.held[n])
 		})
 		step(s.proposed, func(s *rewriteState) { s.held[n] = 4 })
 		for source := range (r.Old & r.New).all() {

@@ -50,9 +50,13 @@ func (r *renaming) state(s *state) state {
 	}
 	for i := range t.writes {
 		w := &t.writes[i]
-		w.coordinator, w.undelivered, w.holders = r.set(w.coordinator), r.set(w.undelivered), r.set(w.holders)
+		w.coordinator = r.set(w.coordinator)
+		w.undelivered = r.set(w.undelivered)
+		w.holders = r.set(w.holders)
 	}
-	t.read.coordinator, t.read.replied, t.read.holders = r.set(s.read.coordinator), r.set(s.read.replied), r.set(s.read.holders)
+	t.read.coordinator = r.set(s.read.coordinator)
+	t.read.replied = r.set(s.read.replied)
+	t.read.holders = r.set(s.read.holders)
 	t.failed = r.set(s.failed)
 	return t
 }

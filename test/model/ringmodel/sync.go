@@ -28,10 +28,12 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	case m.Full.has(n) && m.optional(n, older, v):
 		next := out.add(n, "is full and skips the sync of ring #", uint8(v), 0)
 		m.copyFrom(next, n, n, v)
-		next.nodes[n].sync, next.nodes[n].sources = v, 0
+		next.nodes[n].sync = v
+		next.nodes[n].sources = 0
 	case m.enoughSources(self.sources, older):
 		next := &out.add(n, "has synced ring #", uint8(v), 0).nodes[n]
-		next.sync, next.sources = v, 0
+		next.sync = v
+		next.sources = 0
 		m.markSyncEager(v, out)
 	case self.sources == 0 && bypass:
 		m.copyFrom(out.add(n, "starts to sync ring #, bypassing members it considers down", uint8(v), 0), n, n, v)

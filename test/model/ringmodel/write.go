@@ -24,7 +24,7 @@ func (m *model) newWrite(coordinator Set, live span, val value, holders Set) wri
 
 // writeSteps adds the steps that start, deliver, retry and abandon writes.
 func (m *model) writeSteps(s *state, out *successors) {
-	if s.written == 0 || s.written == 1 && m.TwoWrites {
+	if s.written == 0 || (s.written == 1 && m.TwoWrites) {
 		for n := range m.serving(s).all() {
 			if live := s.nodes[n].live; m.union(live).Replicas.has(n) && m.mayCoordinate(s, n) {
 				next := out.add(n, "starts to write value #", uint8(s.written+1), 0)
@@ -81,7 +81,9 @@ func (m *model) deliver(s *state, i int, n nodeID, out *successors) {
 // endWrite keeps only what late messages of write i need, so that equivalent states are equal.
 func (s *state) endWrite(i int) {
 	w := &s.writes[i]
-	w.coordinator, w.holders, w.live.oldest = 0, 0, 0
+	w.coordinator = 0
+	w.holders = 0
+	w.live.oldest = 0
 	if w.undelivered == 0 || i == writeBack {
 		*w = write{}
 	}

@@ -22,13 +22,16 @@ type Space[S any, K comparable, E any] struct {
 // of Expand, and wraps it with the steps that lead to it, one per line.
 func (sp Space[S, K, E]) Check() (states int, err error) {
 	// States are numbered as they are found. Only those of two levels are kept in memory.
-	numbers, current := map[K]int32{}, int32(-1)
+	numbers := map[K]int32{}
+	current := int32(-1)
 	var parents []int32 // by number; -1 for an initial state
 	var level, next []S
 	emit := func(s *S, _ E) {
 		key := sp.Key(s)
 		if _, seen := numbers[key]; !seen {
-			numbers[key], parents, next = int32(len(parents)), append(parents, current), append(next, *s)
+			numbers[key] = int32(len(parents))
+			parents = append(parents, current)
+			next = append(next, *s)
 		}
 	}
 	for i := range sp.Initial {
@@ -58,7 +61,8 @@ func (sp Space[S, K, E]) trace(numbers map[K]int32, parents []int32, at int32) s
 		found := false
 		_ = sp.Expand(new(s), func(next *S, step E) { // a state with a successor is not a violation
 			if !found && numbers[sp.Key(next)] == want {
-				found, s = true, *next
+				found = true
+				s = *next
 				fmt.Fprintf(&text, "\n%+v", step)
 			}
 		})

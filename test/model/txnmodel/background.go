@@ -42,7 +42,8 @@ func (m *model) stepBackground(s *state, i int) {
 	next := &n.executors[i].background
 	if unread := (op.Reads | op.Writes) &^ g.read; unread != 0 {
 		k := bits.TrailingZeros8(uint8(unread))
-		next.keys[k], next.read = s.keys[k], g.read|1<<k
+		next.keys[k] = s.keys[k]
+		next.read = g.read | 1<<k
 		if e := s.keys[k]; e.claim.exists() || e.value.Type == Tree {
 			next.asking |= 1 << k
 		}
@@ -72,7 +73,8 @@ func (m *model) stepBackground(s *state, i int) {
 // share is the executor's answer for a key, between batches. It opens a snapshot of the key's tree.
 func (m *model) share(s state, i, k int) {
 	x := &s.executors[i]
-	g, c := &x.background, x.keys[k]
+	g := &x.background
+	c := x.keys[k]
 	switch {
 	case x.phase != idle, c.flushing != 0 && !c.held:
 		return
@@ -83,7 +85,8 @@ func (m *model) share(s state, i, k int) {
 	}
 	g.asking &^= 1 << k
 	if g.keys[k].value.at(g.now).Type == Tree {
-		g.opened, g.saved = true, x.pages
+		g.opened = true
+		g.saved = x.pages
 	}
 	m.emit(&s, step{"executor %d shares key %d", i, k})
 }
@@ -123,7 +126,8 @@ func (m *model) conflicts(x *executor, op Op) bool {
 		return m.lostClaims(x, op)
 	}
 	for k, read := range g.keys {
-		was, is := read.value.at(g.now), x.keys[k].value.at(x.batch.now)
+		was := read.value.at(g.now)
+		is := x.keys[k].value.at(x.batch.now)
 		if (op.Reads | op.Writes).has(k) && was != is && m.Weakness != MergeChangedKeys {
 			return true
 		}

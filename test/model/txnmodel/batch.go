@@ -43,7 +43,8 @@ func (x *executor) execute(op Op) plan {
 	if p.values[0].Type == Tree {
 		p.values[0].N %= rewriteStep
 	}
-	p.result.valid, p.result.wrote = true, p.keys != 0 || p.pages[0].seq != 0
+	p.result.valid = true
+	p.result.wrote = p.keys != 0 || p.pages[0].seq != 0
 	return p
 }
 
@@ -67,7 +68,8 @@ func (m *model) stepBatch(s *state, i int) {
 		return
 	case x.batch.merging && m.conflicts(x, op):
 		n := *s
-		n.executors[i].phase, n.executors[i].batch = idle, batch{}
+		n.executors[i].phase = idle
+		n.executors[i].batch = batch{}
 		m.detach(n, i, int(x.batch.client))
 		return
 	}
@@ -87,8 +89,10 @@ func (m *model) stepBatch(s *state, i int) {
 			m.claim(*s, i, k)
 		}
 	}
+	if claiming {
+		return
+	}
 	switch {
-	case claiming:
 	case x.phase == executing:
 		m.checkExpiry(*s, i, op, p)
 	case x.phase == validating:
@@ -126,13 +130,17 @@ func (m *model) fetch(s *state, i int, op Op) (missing bool) {
 }
 
 func (m *model) fetchKey(s state, i, k int) {
-	switch x := &s.executors[i]; {
-	case x.keys[k].flushing != 0 && m.Weakness != ReadDuringRelease: // the stored claim may still wrap the old value
+	x := &s.executors[i]
+	if x.keys[k].flushing != 0 && m.Weakness != ReadDuringRelease {
+		return // The stored claim may still wrap the old value.
+	}
+	switch {
 	case s.keys[k].claim.epoch > x.epoch && m.Weakness != ReplaceNewerClaims:
 		*x = executor{}
 		m.emit(&s, step{"executor %d finds a newer claim on key %d and steps down", i, k})
 	default:
-		x.keys[k].entry, x.keys[k].valid = s.keys[k], true
+		x.keys[k].entry = s.keys[k]
+		x.keys[k].valid = true
 		m.emit(&s, step{"executor %d fetches key %d", i, k})
 	}
 }
@@ -148,14 +156,16 @@ func (c *cachedKey) forget() {
 }
 
 func (m *model) claim(s state, i, k int) {
-	x, e := &s.executors[i], &s.keys[k]
+	x := &s.executors[i]
+	e := &s.keys[k]
 	c := &x.keys[k]
 	released := m.Optional > 0 && !e.claim.exists() && !c.claim.exists() // a rival may have claimed and released it
 	switch {
 	case m.Weakness == InheritClaims && c.claim.exists() && c.claim.epoch < x.epoch:
 	case e.version == c.version, e.logical == c.logical && (m.Weakness == ClaimByLogicalVersion || released):
 		x.claims++
-		e.claim, e.seq = claimID{x.epoch, x.claims}, 0
+		e.claim = claimID{x.epoch, x.claims}
+		e.seq = 0
 		e.version++
 		e.purged = false
 		c.entry = *e
@@ -202,7 +212,8 @@ func (m *model) checkExpiry(s state, i int, op Op, p plan) {
 func (m *model) validate(s *state, i int, op Op, p plan) {
 	passed := func(n *state, st step) {
 		if x := &n.executors[i]; x.batch.unchecked == 0 && !x.batch.epochUnchecked {
-			x.phase, x.batch.fresh = committing, 0
+			x.phase = committing
+			x.batch.fresh = 0
 			if !p.result.wrote {
 				m.reply(n, i, p.result)
 				st.text += " and replies"
@@ -267,7 +278,8 @@ func (m *model) commit(s *state, i int, p plan) {
 	seq := int(x.seq) + 1
 	lost := *s
 	lost.executors[i] = executor{}
-	if s.head.seq != x.seq || s.head.epoch != x.epoch && m.Weakness != NoCommitEpoch {
+	fenced := s.head.epoch != x.epoch && m.Weakness != NoCommitEpoch
+	if s.head.seq != x.seq || fenced {
 		m.emit(&lost, step{"executor %d fails to commit seq %d and steps down", i, seq})
 		return
 	}
@@ -308,16 +320,20 @@ func (m *model) appendRecord(s *state, i int, p plan) {
 	r := record{pages: p.pages}
 	for k := range x.keys {
 		if c := &x.keys[k]; p.keys.has(k) {
-			c.value, c.seq, c.logical = p.values[k], x.seq, logicalVersion(x.seq)
+			c.value = p.values[k]
+			c.seq = x.seq
+			c.logical = logicalVersion(x.seq)
 			r.keys[k] = keyRecord{c.claim, c.seq, c.value}
 		}
 	}
 	for j, change := range p.pages {
 		if c := &x.pages[j]; change.seq != 0 {
-			c.page, c.valid = change.applyTo(c.page, Sound), true
+			c.page = change.applyTo(c.page, Sound)
+			c.valid = true
 		}
 	}
-	s.head.seq, s.head.log[x.seq-1] = x.seq, r
+	s.head.seq = x.seq
+	s.head.log[x.seq-1] = r
 	m.logResults(s, x, p.result)
 }
 
@@ -325,7 +341,8 @@ func (m *model) appendRecord(s *state, i int, p plan) {
 func (m *model) reply(s *state, i int, r result) {
 	x := &s.executors[i]
 	b := x.batch
-	x.phase, x.batch = idle, (batch{})
+	x.phase = idle
+	x.batch = batch{}
 	if b.merging {
 		x.background = background{}
 	}

@@ -23,21 +23,28 @@ func (m *model) invoke(s *state, c int, next status) {
 
 func (m *model) complete(s *state, c int, result values) {
 	m.histories.record(s, event{kind: returned, client: uint8(c), result: result})
-	s.clients[c], m.returned = client{op: s.clients[c].op + 1}, result
+	s.clients[c] = client{op: s.clients[c].op + 1}
+	m.returned = result
 }
 
 func (m *model) stepClient(s *state, c int) {
 	op, ok := m.op(s, c)
-	switch status := s.clients[c].status; {
-	case !ok || status == waiting:
+	status := s.clients[c].status
+	if !ok || status == waiting {
+		return
+	}
+	switch {
 	case op.Kind == Flush:
 		m.flush(*s, c)
 	case status == ready && op.Kind <= Incr, op.Kind == Set:
 		m.plain(*s, c, op)
 	default:
 		for i := range s.executors {
-			switch x := &s.executors[i]; {
-			case x.phase != idle, m.waitsForMerge(x, op):
+			x := &s.executors[i]
+			if x.phase != idle || m.waitsForMerge(x, op) {
+				continue
+			}
+			switch {
 			case op.Long:
 				if !x.background.active {
 					m.detach(*s, i, c)
@@ -78,7 +85,8 @@ func (m *model) tick(s state) {
 	m.histories.record(&s, event{kind: ticked})
 	for k := range s.keys {
 		if e := &s.keys[k]; m.Weakness == ClaimsExpire && e.value.at(s.clock) != e.value {
-			e.claim, e.seq = claimID{}, 0
+			e.claim = claimID{}
+			e.seq = 0
 		}
 	}
 	m.emit(&s, step{"the clock goes from %d to %d", int(s.clock) - 1, int(s.clock)})

@@ -224,7 +224,8 @@ func (c *cluster) transaction(ctx context.Context, p *process, q call) (err erro
 		q.op.Kind = Txn
 	}
 	if q.op.Writes != 0 {
-		if c.writers++; c.writers > maxCommits {
+		c.writers++
+		if c.writers > maxCommits {
 			return nil
 		}
 	}

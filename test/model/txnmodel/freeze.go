@@ -14,7 +14,8 @@ func (m *model) stepWide(s *state, i int, op Op) (validated bool) {
 		if !g.unchecked.has(k) {
 			continue
 		}
-		n, stored := *s, s.keys[k]
+		n := *s
+		stored := s.keys[k]
 		trusted := read.claim.exists() && m.Weakness == TrustFrozenClaims
 		isUnchanged := stored.claim == read.claim && (read.claim.epoch == x.epoch || stored.logical == read.logical)
 		isValid := (trusted || isUnchanged) && !m.contradicts(&g.scan, k, read.value.at(g.now))
@@ -59,7 +60,9 @@ func (m *model) freeze(s state, i int, op Op) {
 		} else if read.claim.epoch == x.epoch { // the executor has given it up
 			changed = true
 		}
-		changed = changed || was != read.value.at(s.clock) && m.Weakness != FreezeChangedKeys
+		if was != read.value.at(s.clock) && m.Weakness != FreezeChangedKeys {
+			changed = true
+		}
 		read.value = was
 	}
 	if changed {
@@ -78,8 +81,10 @@ func (m *model) freezeBeforeRunning(s state, i int, op Op) {
 	g := &x.background
 	used := op.Reads | op.Writes
 	for k, c := range x.keys {
+		if !used.has(k) {
+			continue
+		}
 		switch {
-		case !used.has(k):
 		case c.held && m.Weakness == FreezeWithOldValues:
 			g.keys[k].claim = c.claim
 		case c.held:

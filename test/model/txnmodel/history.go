@@ -83,13 +83,16 @@ func (hs *histories) intern(h history) historyID {
 }
 
 func (h history) with(e event) history {
-	c, old := e.client, h.serializations
+	c := e.client
+	old := h.serializations
 	h.serializations = nil
 	switch e.kind {
 	case invoked:
-		h.pending[c], h.isPending[c] = e.op, true
+		h.pending[c] = e.op
+		h.isPending[c] = true
 	case returned:
-		h.pending[c], h.isPending[c] = Op{}, false
+		h.pending[c] = Op{}
+		h.isPending[c] = false
 	case ticked:
 		h.clock++
 	}
@@ -98,7 +101,8 @@ func (h history) with(e event) history {
 			if !z.applied[c] || z.results[c] != e.result {
 				continue
 			}
-			z.applied[c], z.results[c] = false, values{}
+			z.applied[c] = false
+			z.results[c] = values{}
 		}
 		h.add(z)
 	}

@@ -101,7 +101,8 @@ func (op Op) apply(before values) (after, result values, written Keys) {
 			v = op.Value
 			v.N += sum
 		case op.Kind == Incr && v.Type != Tree:
-			v.Type, v.N = String, v.N+1
+			v.Type = String
+			v.N++
 		case op.Kind == Pop && v.Type != Absent:
 			v = Value{}
 		case op.Kind == Push && v.Type == Tree:

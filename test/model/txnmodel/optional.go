@@ -8,15 +8,18 @@ func (m *model) stepOptional(s *state, i int) {
 		return
 	}
 	for k, c := range x.keys {
-		n, stored := *s, s.keys[k]
+		n := *s
+		stored := s.keys[k]
 		abandoned := stored.claim.exists() && stored.claim.epoch < x.epoch && stored.claim.number <= m.Optional
 		if abandoned && new(x.replay).takeKey(k, Sound).seq == 0 {
 			released := *s
 			released.keys[k].writeBack(keyRecord{stored.claim, stored.seq, stored.value}, true, Sound)
 			m.emit(&released, step{"executor %d releases an abandoned claim on key %d", i, k})
 		}
+		if x.phase == recovering {
+			continue
+		}
 		switch {
-		case x.phase == recovering:
 		case !c.valid:
 			m.fetchKey(n, i, k)
 		case !c.held:

@@ -117,11 +117,12 @@ func (m *model) confirm(s state, i, k int, claiming bool) {
 }
 
 func (m *model) dropUnconfirmed(c *cachedKey) {
-	switch {
-	case !c.peeked:
-	case m.Weakness == KeepPeeks:
+	if !c.peeked {
+		return
+	}
+	if m.Weakness == KeepPeeks {
 		c.peeked = false
-	default:
+	} else {
 		c.drop()
 	}
 }

@@ -48,7 +48,8 @@ type model struct {
 // steps leading to it. It identifies states by a 128-bit hash, and panics if sc exceeds the limits
 // given in [Scenario].
 func Check(sc Scenario) (r Report, err error) {
-	m, seeds := &model{Scenario: sc, histories: newHistories(sc.Initial)}, [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+	m := &model{Scenario: sc, histories: newHistories(sc.Initial)}
+	seeds := [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 	r.States, err = search.Space[state, [2]uint64, step]{
 		Initial: []state{m.initial()},
 		Key: func(s *state) [2]uint64 {

@@ -47,9 +47,9 @@ func (m *model) stepOrigin(s *state) {
 func (m *model) receive(s *state, i int) {
 	for j, f := range s.frames[:s.sent] {
 		number := uint8(j + 1)
-		if int(f.to) != i ||
-			f.token != s.executors[i].epoch && m.Weakness != NoSessionToken ||
-			number <= s.executors[i].lastFrame && m.Weakness != NoFrameNumber {
+		wrongToken := f.token != s.executors[i].epoch && m.Weakness != NoSessionToken
+		isOld := number <= s.executors[i].lastFrame && m.Weakness != NoFrameNumber
+		if int(f.to) != i || wrongToken || isOld {
 			continue
 		}
 		n := *s

@@ -57,7 +57,8 @@ func (m *model) stepRecovery(s *state, i int) {
 func (l *log) takeKey(k int, w Weakness) (newest keyRecord) {
 	for i := range l {
 		if r := &l[i].keys[k]; r.seq != 0 {
-			newest, *r = *r, keyRecord{}
+			newest = *r
+			*r = keyRecord{}
 			if w == ReleaseEveryRecord {
 				break
 			}
@@ -70,7 +71,8 @@ func (l *log) takeKey(k int, w Weakness) (newest keyRecord) {
 func (l *log) takePage(j int, p page, w Weakness) page {
 	for i := range l {
 		if r := &l[i].pages[j]; r.seq != 0 {
-			p, *r = r.applyTo(p, w), pageRecord{}
+			p = r.applyTo(p, w)
+			*r = pageRecord{}
 		}
 	}
 	return p

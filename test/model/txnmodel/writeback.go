@@ -82,12 +82,15 @@ func (e *entry) writeBack(r keyRecord, release bool, w Weakness) {
 		return
 	}
 	e.version++
-	e.value, e.claim, e.seq = r.value, r.claim, r.seq
+	e.value = r.value
+	e.claim = r.claim
+	e.seq = r.seq
 	if r.seq != 0 {
 		e.logical = logicalVersion(r.seq)
 	}
 	if release {
-		e.claim, e.seq = claimID{}, 0
+		e.claim = claimID{}
+		e.seq = 0
 	}
 }
 

@@ -109,7 +109,7 @@ func (s *restored) backfill(at int, flaw Flaw, emit func(*restored, string)) {
 
 func covers(done [replicas]bool, flaw Flaw) bool {
 	left := len(slices.DeleteFunc(done[:], func(isDone bool) bool { return isDone }))
-	return left == 0 || left == 1 && flaw == CopyFromMajority
+	return left == 0 || (left == 1 && flaw == CopyFromMajority)
 }
 
 func (r *replica) obsoleteBy(other replica) bool {

@@ -38,7 +38,8 @@ func (m *model) stepBackup(s *state, r int) (readsTree bool) {
 	case !b.begun:
 		n.requests[r].send(0)
 		n.requests[r].moves = m.Moves
-		b.begun, n.pause = true, true
+		b.begun = true
+		n.pause = true
 		if m.Weakness != NoPause {
 			b.unpaused = s.started &^ 1
 		}
@@ -46,7 +47,8 @@ func (m *model) stepBackup(s *state, r int) (readsTree bool) {
 	case b.unpaused != 0:
 		m.pause(s, uint8(bits.TrailingZeros8(b.unpaused)))
 	case !b.open:
-		b.open, b.unread = true, m.Ops[r].Reads
+		b.open = true
+		b.unread = m.Ops[r].Reads
 		for k, c := range s.executors[0].keys {
 			if c.dirty {
 				b.save(k, c.value)
@@ -64,7 +66,8 @@ func (m *model) stepBackup(s *state, r int) (readsTree bool) {
 	case s.pause || m.Weakness == NoFinalCheck:
 		_, result, _ := m.Ops[r].apply(r, b.values)
 		m.complete(&n, r, result)
-		n.backup, n.pause = backup{}, false
+		n.backup = backup{}
+		n.pause = false
 		m.emit(&n, "backup %d succeeds after %d expiries", r, int(s.expiries))
 	default:
 		n.backup = backup{}
@@ -78,7 +81,8 @@ func (m *model) pause(s *state, j uint8) {
 	n := *s
 	b := &n.backup
 	if !b.headRead {
-		if b.headRead = !s.heads[j].resigned; !b.headRead {
+		b.headRead = !s.heads[j].resigned
+		if !b.headRead {
 			b.unpaused &^= 1 << j
 		}
 		m.emit(&n, "the backup reads epoch %d in the head of journal %d", int(s.heads[j].epoch), int(j))
@@ -91,7 +95,8 @@ func (m *model) pause(s *state, j uint8) {
 	for i := range s.executors {
 		if x := &s.executors[i]; x.phase == idle && x.journal == j && (m.Weakness == PauseWithoutEpoch || !m.deposed(s, i)) {
 			n := *s
-			n.executors[i].paused, n.backup.flushing = true, uint8(i)
+			n.executors[i].paused = true
+			n.backup.flushing = uint8(i)
 			m.emit(&n, "executor %d pauses journal %d", i, int(j))
 		}
 	}
@@ -103,18 +108,23 @@ func (m *model) flush(s state, j uint8) {
 	i := int(b.flushing)
 	x := &s.executors[i]
 	for k := range x.keys {
-		switch c := &x.keys[k]; {
-		case !c.dirty, m.Weakness == PauseWithDirtyKeys, c.leaving && m.Weakness == PauseDuringRelease:
-		case c.leaving:
-			return
-		default:
-			c.dirty = false
-			s.apply(write{key: uint8(k), from: c.entry, next: c.claim}, m.Weakness)
-			m.emit(&s, "executor %d writes back key %d", i, k)
+		c := &x.keys[k]
+		if !c.dirty || m.Weakness == PauseWithDirtyKeys {
+			continue
+		}
+		if c.leaving {
+			if m.Weakness == PauseDuringRelease {
+				continue
+			}
 			return
 		}
+		c.dirty = false
+		s.apply(write{key: uint8(k), from: c.entry, next: c.claim}, m.Weakness)
+		m.emit(&s, "executor %d writes back key %d", i, k)
+		return
 	}
-	b.flushing, b.headRead = 0, false
+	b.flushing = 0
+	b.headRead = false
 	if x.phase != stopped {
 		b.unpaused &^= 1 << j
 	}
@@ -123,7 +133,7 @@ func (m *model) flush(s state, j uint8) {
 
 // resume reads the register between batches.
 func (m *model) resume(s *state, i int) {
-	if x := &s.executors[i]; !x.paused || s.pause && !x.sawNoPause {
+	if x := &s.executors[i]; !x.paused || (s.pause && !x.sawNoPause) {
 		return
 	}
 	n := *s

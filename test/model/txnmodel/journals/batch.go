@@ -12,17 +12,27 @@ func (m *model) stepBatch(s *state, i int) {
 		m.conflict(s, i, ask{})
 		return
 	}
-	switch {
-	case x.phase == validating && x.batch.unchecked != 0:
-		m.validate(s, i)
-	case x.phase == validating:
-		m.finish(s, i, op)
-	case m.fetchKeys(s, i, op), op.uses().has(tree) && m.fetchTree(s, i, op), m.claim(s, i, op):
-	default:
-		n := *s
-		n.executors[i].phase, n.executors[i].batch.unchecked = validating, op.uses()&^Tree
-		m.stepBatch(&n, i)
+	if x.phase == validating {
+		if x.batch.unchecked != 0 {
+			m.validate(s, i)
+		} else {
+			m.finish(s, i, op)
+		}
+		return
 	}
+	if m.fetchKeys(s, i, op) {
+		return
+	}
+	if op.uses().has(tree) && m.fetchTree(s, i, op) {
+		return
+	}
+	if m.claim(s, i, op) {
+		return
+	}
+	n := *s
+	n.executors[i].phase = validating
+	n.executors[i].batch.unchecked = op.uses() &^ Tree
+	m.stepBatch(&n, i)
 }
 
 // fetchKeys reads one key, or ends the batch. It reports whether the batch had to do either.
@@ -34,9 +44,11 @@ func (m *model) fetchKeys(s *state, i int, op Op) bool {
 			continue
 		}
 		m.peek(s, i, k)
+		if c.leaving {
+			return true // The stored claim may still have the old value.
+		}
 		foreign := e.claim.exists && e.claim.journal != x.journal
 		switch {
-		case c.leaving: // the stored claim may still have the old value
 		case foreign && m.Weakness != AdoptForeignClaims && (m.Weakness != ReadForeignClaims || op.Writes.has(k)),
 			!e.claim.exists && x.batch.handoff != 0:
 			m.conflict(s, i, ask{1 << k, e.claim.journal})
@@ -59,15 +71,18 @@ func (m *model) fetchTree(s *state, i int, op Op) bool {
 	if x.header.valid {
 		header = x.header.page
 	}
-	owned := header.owner() == x.journal || m.Weakness == IgnoreHeader || x.header.dirty && m.Weakness == ReuseHandedTree
+	reusesHanded := x.header.dirty && m.Weakness == ReuseHandedTree
+	owned := header.owner() == x.journal || m.Weakness == IgnoreHeader || reusesHanded
 	needsPage := op.Reads.has(tree) && !x.page.valid
 	if owned && x.header.valid && !needsPage {
 		return false
 	}
 	n := *s
 	y := &n.executors[i]
+	hasOwnHeader := owned && x.header.valid
+	skipsHeader := !x.header.valid && m.Weakness == PagesWithHeader
 	switch {
-	case needsPage && (owned && x.header.valid || !x.header.valid && m.Weakness == PagesWithHeader):
+	case needsPage && (hasOwnHeader || skipsHeader):
 		y.page = m.fetched(y, s.page)
 		m.emit(&n, "executor %d fetches the page at seq %d", i, int(s.page.seq))
 	case owned:
@@ -95,7 +110,8 @@ func (m *model) fetched(x *executor, p page) cachedPage {
 // claim claims or adopts any one key that the batch writes. It reports whether there was any.
 func (m *model) claim(s *state, i int, op Op) (claiming bool) {
 	for k, c := range s.executors[i].keys {
-		if !op.Writes.has(k) || c.held || s.executors[i].batch.handoff != 0 && m.Weakness == HandOffOrphans {
+		handsOffUnclaimed := s.executors[i].batch.handoff != 0 && m.Weakness == HandOffOrphans
+		if !op.Writes.has(k) || c.held || handsOffUnclaimed {
 			continue
 		}
 		claiming = true
@@ -107,7 +123,8 @@ func (m *model) claim(s *state, i int, op Op) (claiming bool) {
 			continue
 		}
 		x.claims[k]++
-		c.claim, c.held = claim{true, x.journal, x.epoch, x.claims[k]}, true
+		c.claim = claim{true, x.journal, x.epoch, x.claims[k]}
+		c.held = true
 		x.keys[k] = c
 		n.store(k, c.entry)
 		m.emit(&n, "executor %d claims key %d", i, k)
@@ -128,7 +145,9 @@ func (m *model) validate(s *state, i int) {
 			m.emit(&n, "executor %d validates key %d", i, k)
 			continue
 		}
-		x.keys[k], x.phase, x.batch.unchecked = cachedKey{}, executing, 0
+		x.keys[k] = cachedKey{}
+		x.phase = executing
+		x.batch.unchecked = 0
 		m.emit(&n, "executor %d fails to validate key %d", i, k)
 	}
 }
@@ -152,12 +171,14 @@ func (m *model) finish(s *state, i int, op Op) {
 		return
 	}
 	r := int(x.batch.request)
-	q, before := &n.requests[r], values{x.keys[0].value, x.keys[1].value, x.page.value}
+	q := &n.requests[r]
+	before := values{x.keys[0].value, x.keys[1].value, x.page.value}
 	after, result, written := op.apply(r, before)
 	if written != 0 {
 		n.duplicate = n.duplicate || q.committed
-		n.overtaken = n.overtaken || op.Kind == Pop && m.overtakes(&n, r, written)
-		q.committed, q.result = true, result
+		n.overtaken = n.overtaken || (op.Kind == Pop && m.overtakes(&n, r, written))
+		q.committed = true
+		q.result = result
 		n.saveForBackup(x, written)
 		n.commit(x, op, after, written)
 	}
@@ -183,7 +204,8 @@ func (s *state) commit(x *executor, op Op, after values, written Objects) {
 	h.results = x.results
 	for k := range x.keys {
 		if c := &x.keys[k]; written.has(k) {
-			c.value, c.dirty = after[k], true
+			c.value = after[k]
+			c.dirty = true
 			h.log.keys[k] = c.entry
 		}
 	}
@@ -192,7 +214,8 @@ func (s *state) commit(x *executor, op Op, after values, written Objects) {
 	}
 	c := change{page: page{after[tree], x.nextSeq(h)}}
 	if op.Reads.has(tree) {
-		c.diff, c.base = true, x.page.seq
+		c.diff = true
+		c.base = x.page.seq
 	}
 	x.page = cachedPage{c.page, true, true}
 	for n := range h.log.changes {
@@ -212,7 +235,8 @@ func (x *executor) nextSeq(h *head) uint8 {
 
 // endBatch drops unclaimed keys. Keeping them would be like fetching them earlier in the next batch.
 func (x *executor) endBatch() {
-	x.phase, x.batch = idle, batch{}
+	x.phase = idle
+	x.batch = batch{}
 	for k, c := range x.keys {
 		if !c.held && !c.leaving {
 			x.keys[k] = cachedKey{}

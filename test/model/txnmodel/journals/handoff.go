@@ -9,9 +9,11 @@ func (m *model) grant(s *state, i int) {
 		if a.objects == 0 || a.holder != x.journal || a.objects&x.leaving() != 0 {
 			continue
 		}
+		if m.Weakness == ParkHandoffs && m.parked(s, x.journal, a.objects) {
+			continue
+		}
 		n := *s
 		switch all := m.withWaiterKeys(s, i, a.objects); {
-		case m.Weakness == ParkHandoffs && m.parked(s, x.journal, a.objects):
 		case m.Weakness != GrantWhileParked && m.parked(s, x.journal, a.objects), x.journal == 0 && a.objects&m.pinned(s) != 0:
 			n.asks[j] = ask{}
 			m.emit(&n, "executor %d refuses a handoff to journal %d", i, j)
@@ -22,7 +24,8 @@ func (m *model) grant(s *state, i int) {
 				m.emit(&n, "executor %d makes journal %d ask for all keys of the waiters", i, j)
 			}
 		default:
-			n.executors[i].phase, n.executors[i].batch = executing, batch{handoff: a.objects, receiver: uint8(j)}
+			n.executors[i].phase = executing
+			n.executors[i].batch = batch{handoff: a.objects, receiver: uint8(j)}
 			m.emit(&n, "executor %d takes the handoff request of journal %d", i, j)
 		}
 	}
@@ -54,15 +57,18 @@ func (x *executor) leaving() (objects Objects) {
 // handOff ends a handoff's batch, which has checked the epoch.
 func (m *model) handOff(s *state, i int) {
 	x := &s.executors[i]
-	b, h := x.batch, &s.heads[x.journal]
+	b := x.batch
+	h := &s.heads[x.journal]
 	if b.handoff.has(tree) {
 		h.log.header = page{b.receiver, x.nextSeq(h)}
 		x.header = cachedPage{h.log.header, true, true}
 	}
 	for k := range x.keys {
 		if c := &x.keys[k]; b.handoff.has(k) {
-			c.leaving, c.next = true, claim{exists: true, journal: b.receiver}
-			c.valid, c.held = m.Weakness == ReuseHandedClaim, m.Weakness == ReuseHandedClaim
+			c.leaving = true
+			c.next = claim{exists: true, journal: b.receiver}
+			c.valid = m.Weakness == ReuseHandedClaim
+			c.held = m.Weakness == ReuseHandedClaim
 		}
 	}
 	m.moveWaiters(s, i, b)
@@ -102,7 +108,9 @@ func (m *model) writeBack(s *state, i int) {
 		n.executors[i].page.dirty = false
 		m.emit(&n, "executor %d stores the page at seq %d", i, int(x.page.seq))
 	}
-	if !x.header.dirty || x.page.dirty && m.Weakness != HeaderBeforePages || x.phase == replaying && m.Weakness != HeaderDuringReplay {
+	waitsForPage := x.page.dirty && m.Weakness != HeaderBeforePages
+	waitsForReplay := x.phase == replaying && m.Weakness != HeaderDuringReplay
+	if !x.header.dirty || waitsForPage || waitsForReplay {
 		return
 	}
 	n := m.send(s, i, write{header: x.header.page})
@@ -117,7 +125,8 @@ func (m *model) writeBack(s *state, i int) {
 
 // answer answers a handoff request once the last of its writes is stored.
 func (s *state) answer(i int, receiver uint8, stored Objects) {
-	x, a := &s.executors[i], &s.asks[receiver]
+	x := &s.executors[i]
+	a := &s.asks[receiver]
 	if a.holder == x.journal && a.objects&stored != 0 && a.objects&x.leaving() == 0 {
 		*a = ask{}
 	}
@@ -144,13 +153,14 @@ func (m *model) landLate(s state) {
 }
 
 func (s *state) apply(w write, weak Weakness) {
-	if c := w.from.claim; c.exists && (c.matches(s.keys[w.key].claim, weak) || w.next.exists && weak == BlindHandoff) {
+	handsOffBlindly := w.next.exists && weak == BlindHandoff
+	if c := w.from.claim; c.exists && (c.matches(s.keys[w.key].claim, weak) || handsOffBlindly) {
 		s.store(int(w.key), entry{w.from.value, w.next})
 	}
 	if w.header.seq > s.header.seq {
 		s.header = w.header
 	}
-	if w.page.seq > s.page.seq || w.page.seq != 0 && weak == BlindPageWrites {
+	if w.page.seq > s.page.seq || (w.page.seq != 0 && weak == BlindPageWrites) {
 		s.page = w.page
 	}
 }

@@ -4,7 +4,8 @@ import "math/bits"
 
 // stepRequest emits the steps of operation r, up to the start of its batch.
 func (m *model) stepRequest(s *state, r int) {
-	op, q := m.Ops[r], &s.requests[r]
+	op := m.Ops[r]
+	q := &s.requests[r]
 	switch {
 	case q.status == done, q.status == unsent && op.Follows && s.requests[r-1].status < blocked:
 		return
@@ -19,7 +20,8 @@ func (m *model) stepRequest(s *state, r int) {
 	}
 	for i := range s.executors {
 		x := &s.executors[i]
-		if x.phase != idle || x.journal != q.journal || q.status >= accepted && int(q.executor) != i {
+		acceptedElsewhere := q.status >= accepted && int(q.executor) != i
+		if x.phase != idle || x.journal != q.journal || acceptedElsewhere {
 			continue
 		}
 		switch {
@@ -31,9 +33,11 @@ func (m *model) stepRequest(s *state, r int) {
 			m.arrive(*s, i, r)
 		case m.runnable(s, i, r) && !m.yields(s, i, r):
 			n := *s
-			n.requests[r].status, n.requests[r].executor = accepted, uint8(i)
+			n.requests[r].status = accepted
+			n.requests[r].executor = uint8(i)
 			n.requests[r].received = m.Detours > 0
-			n.executors[i].phase, n.executors[i].batch = executing, batch{request: uint8(r)}
+			n.executors[i].phase = executing
+			n.executors[i].batch = batch{request: uint8(r)}
 			m.emit(&n, "executor %d runs request %d", i, r)
 		}
 	}
@@ -43,7 +47,7 @@ func (m *model) stepRequest(s *state, r int) {
 func (m *model) detour(s *state, r int) {
 	q := &s.requests[r]
 	mayHaveCommitted := q.received && m.Ops[r].Writes != 0
-	if s.detours == m.Detours || mayHaveCommitted && m.Weakness != DetourAfterSending {
+	if s.detours == m.Detours || (mayHaveCommitted && m.Weakness != DetourAfterSending) {
 		return
 	}
 	for j := range m.Journals {
@@ -100,7 +104,11 @@ func (m *model) giveUp(s *state, r int) {
 	m.emit(&n, "request %d times out at executor %d", r, i)
 }
 
-func (q *request) send(journal uint8) { q.status, q.journal, q.executor = sent, journal, 0 }
+func (q *request) send(journal uint8) {
+	q.status = sent
+	q.journal = journal
+	q.executor = 0
+}
 
 // at reports whether the request's node accepts an answer from executor i.
 func (q *request) at(i int) bool {
@@ -110,7 +118,8 @@ func (q *request) at(i int) bool {
 // conflict ends a batch that needs objects of another journal, or that must not run during a pause.
 func (m *model) conflict(s *state, i int, needed ask) {
 	x := &s.executors[i]
-	r, n := int(x.batch.request), *s
+	r := int(x.batch.request)
+	n := *s
 	n.executors[i].endBatch()
 	if x.batch.handoff != 0 {
 		n.asks[x.batch.receiver] = ask{}

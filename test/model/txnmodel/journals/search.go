@@ -49,7 +49,8 @@ type model struct {
 // Check searches sc breadth first, and returns the number of states. It stops at the first
 // [Violation], with an error that lists the steps leading to it. It identifies states by a 64-bit hash.
 func Check(sc Scenario) (states int, err error) {
-	m, seed := &model{Scenario: sc}, maphash.MakeSeed()
+	m := &model{Scenario: sc}
+	seed := maphash.MakeSeed()
 	m.permute(order{})
 	g := graph{ids: map[uint64]int32{}}
 	id := func(s *state) int32 { return g.id(maphash.Comparable(seed, *s)) }
@@ -64,7 +65,8 @@ func Check(sc Scenario) (states int, err error) {
 			return id(s)
 		},
 		Expand: func(s *state, emit func(*state, step)) error {
-			from, finished := id(s), m.returned(s) == 1<<len(m.Ops)-1
+			from := id(s)
+			finished := m.returned(s) == 1<<len(m.Ops)-1
 			if v := m.violation(s, finished); v != "" {
 				return v
 			}
@@ -86,7 +88,8 @@ func Check(sc Scenario) (states int, err error) {
 	if states, err = space.Check(); err != nil {
 		return states, err
 	}
-	if canFinish = g.reachesGoal(); slices.Contains(canFinish, false) {
+	canFinish = g.reachesGoal()
+	if slices.Contains(canFinish, false) {
 		_, err = space.Check() // to find the steps
 	}
 	return states, err
@@ -103,7 +106,8 @@ func (g *graph) id(hash uint64) int32 {
 	id, ok := g.ids[hash]
 	if !ok {
 		id = int32(len(g.sources))
-		g.ids[hash], g.sources = id, append(g.sources, nil)
+		g.ids[hash] = id
+		g.sources = append(g.sources, nil)
 	}
 	return id
 }
@@ -112,7 +116,8 @@ func (g *graph) reachesGoal() []bool {
 	reaches := make([]bool, len(g.sources))
 	for queue := g.goals; len(queue) > 0; queue = queue[1:] {
 		if id := queue[0]; !reaches[id] {
-			reaches[id], queue = true, append(queue, g.sources[id]...)
+			reaches[id] = true
+			queue = append(queue, g.sources[id]...)
 		}
 	}
 	return reaches
@@ -176,7 +181,8 @@ func (m *model) violation(s *state, finished bool) Violation {
 }
 
 func (m *model) initial() (s state) {
-	s.orders, s.started = 1<<len(m.orders)-1, 1<<m.Journals-1
+	s.orders = 1<<len(m.orders) - 1
+	s.started = 1<<m.Journals - 1
 	for j := range m.Journals {
 		s.heads[j].epoch = 1
 		s.executors[j] = executor{phase: idle, journal: j, epoch: 1}

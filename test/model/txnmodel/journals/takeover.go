@@ -3,10 +3,12 @@ package journals
 // takeOver starts the next executor, which fences its journal and then reads the register. The
 // previous executor is not told.
 func (m *model) takeOver(s state) {
-	i, j := int(m.Journals+s.takeovers), m.Takeovers[s.takeovers]
+	i := int(m.Journals + s.takeovers)
+	j := m.Takeovers[s.takeovers]
 	s.takeovers++
 	x := &s.executors[i]
-	x.phase, x.journal = starting, j
+	x.phase = starting
+	x.journal = j
 	if m.Weakness == RegisterBeforeFence {
 		s.register(x)
 	} else {
@@ -33,7 +35,11 @@ func (s *state) fence(x *executor) {
 	h := &s.heads[x.journal]
 	h.epoch++
 	h.resigned = false
-	x.epoch, x.seq, x.results, x.replay, x.handoffSeq = h.epoch, h.seq, h.results, h.log, h.log.header.seq
+	x.epoch = h.epoch
+	x.seq = h.seq
+	x.results = h.results
+	x.replay = h.log
+	x.handoffSeq = h.log.header.seq
 }
 
 // deposed checks the epoch. If that has changed, it emits the state in which the executor has stopped.
@@ -79,7 +85,8 @@ func (m *model) replay(s *state, i int) {
 			if !x.header.dirty && x.page.seq < x.handoffSeq && m.Weakness != KeepReplayedPages {
 				x.page = cachedPage{}
 			}
-			x.phase, x.handoffSeq = idle, 0
+			x.phase = idle
+			x.handoffSeq = 0
 		}
 		m.emit(n, text, i, arg)
 	}

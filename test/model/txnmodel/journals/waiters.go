@@ -29,8 +29,11 @@ func (m *model) overtakes(s *state, r int, key Objects) bool {
 
 // arrive queues a request that has a ticket.
 func (m *model) arrive(s state, i, r int) {
-	x, q := &s.executors[i], &s.requests[r]
-	q.status, q.executor, q.listed = accepted, uint8(i), 0
+	x := &s.executors[i]
+	q := &s.requests[r]
+	q.status = accepted
+	q.executor = uint8(i)
+	q.listed = 0
 	if m.Weakness != TicketsPerJournal {
 		x.lastTicket = max(x.lastTicket, q.ticket)
 	}
@@ -50,7 +53,8 @@ func (m *model) parked(s *state, journal uint8, objects Objects) bool {
 
 // runnable reports whether a request is not waiting for a handoff, a push or the end of a pause.
 func (m *model) runnable(s *state, i, r int) bool {
-	x, uses := &s.executors[i], m.Ops[r].uses()
+	x := &s.executors[i]
+	uses := m.Ops[r].uses()
 	if m.parked(s, x.journal, uses) && (m.Weakness != ParkAfterAnswer || s.asks[x.journal].objects == 0) {
 		return false
 	}
@@ -67,7 +71,8 @@ func (m *model) runnable(s *state, i, r int) bool {
 
 // yields reports whether a waiter with an earlier ticket must run before request r.
 func (m *model) yields(s *state, i, r int) bool {
-	ticket, waiters := s.requests[r].ticket, m.waiters(s, i, m.Ops[r].uses())
+	ticket := s.requests[r].ticket
+	waiters := m.waiters(s, i, m.Ops[r].uses())
 	for other := range m.Ops {
 		if waiters&(1<<other) != 0 && (ticket == 0 || s.requests[other].ticket < ticket) && m.runnable(s, i, other) {
 			return true
