@@ -37,7 +37,8 @@ func (d dir) list(ctx context.Context, folder string) (names []string, err error
 	for _, e := range entries {
 		name := path.Join(folder, e.Name())
 		_, isBackup := parseName(name)
-		if descend := e.IsDir() || isBackup && d.isLink(name); !descend {
+		descend := e.IsDir() || (isBackup && d.isLink(name))
+		if !descend {
 			names = append(names, name)
 			continue
 		}

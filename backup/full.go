@@ -193,7 +193,7 @@ func (j *fullBackup) writeFiles(ctx context.Context, w *writer, ticket string, m
 		if err != nil {
 			return err
 		}
-		resumable := j.lastKey != "" || more && mayResume
+		resumable := j.lastKey != "" || (more && mayResume)
 		if more && !resumable {
 			continue
 		}

@@ -34,7 +34,8 @@ func s3EndpointFromEnv() (s3Endpoint, error) {
 	}
 	text := cmp.Or(os.Getenv(e.variable), "https://s3.amazonaws.com")
 	at, err := url.Parse(text)
-	if err != nil || at.Host == "" || at.Scheme != "http" && at.Scheme != "https" {
+	isHTTP := err == nil && (at.Scheme == "http" || at.Scheme == "https")
+	if !isHTTP || at.Host == "" {
 		return e, fmt.Errorf("%s %q: want a URL such as http://10.0.0.1:9000", e.variable, redact.Address(text))
 	}
 	e.url = *at

@@ -64,7 +64,7 @@ func (k *insertedKeys) checkScan(start string, limit int, got []keyedRow) error 
 	first, _ := slices.BinarySearch(k.settled, start)
 	expected := k.settled[first:]
 	for i, found := range got {
-		if found.key < start || i > 0 && found.key <= got[i-1].key {
+		if found.key < start || (i > 0 && found.key <= got[i-1].key) {
 			return fmt.Errorf("the scan from %s has %s out of order", start, found.key)
 		}
 		if len(expected) > 0 && expected[0] < found.key {

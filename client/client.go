@@ -169,7 +169,9 @@ func parseAddr(addr string, useTLS bool) (*endpoint, error) {
 	if err != nil {
 		return nil, errAddr // The parser's error would quote a URL that the user never typed.
 	}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(addr, "?#") {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasExtraParts := u.User != nil || strings.ContainsAny(addr, "?#")
+	if !isHTTP || u.Hostname() == "" || hasExtraParts {
 		return nil, errAddr
 	}
 	base := strings.TrimRight(u.EscapedPath(), "/")

@@ -56,7 +56,7 @@ type exportReader struct {
 func (r *exportReader) Read(p []byte) (n int, err error) {
 	for n < len(p) {
 		if len(r.pending) == 0 {
-			if r.err != nil || n > 0 && !r.lineBuffered() {
+			if r.err != nil || (n > 0 && !r.lineBuffered()) {
 				return n, r.err
 			}
 			r.readLine()

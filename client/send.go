@@ -189,7 +189,9 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
 		f := responseFailure(resp)
-		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
+		if !r.write && resp.StatusCode == http.StatusBadGateway { // The node behind a proxy is down.
+			f.again = true
+		}
 		return f
 	}
 	switch err := use(resp); {
@@ -280,7 +282,8 @@ func (r *request) drain(body io.Reader) {
 func beforeSending(err error) bool {
 	var op *net.OpError
 	var cert *tls.CertificateVerificationError
-	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &cert)
+	isDial := errors.As(err, &op) && op.Op == "dial"
+	return isDial || errors.As(err, &cert)
 }
 
 // responseFailure converts an error response to a failure.

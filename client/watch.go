@@ -118,7 +118,8 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				return
 			}
 			failed.add(f)
-			if ctx.Err() != nil || !f.again || !started && attempt+1 >= c.tries {
+			cannotStart := !started && attempt+1 >= c.tries
+			if ctx.Err() != nil || !f.again || cannotStart {
 				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, failed.err(ctx, false)))
 				return
 			}
@@ -148,7 +149,8 @@ func (c *Client) watchAt(ctx context.Context, n *endpoint, plan failover, opts *
 	if errors.Is(context.Cause(ctx), errWatchSilent) {
 		f.err = fmt.Errorf("%s: %w", n, errWatchSilent)
 	}
-	f.again = f.again || connected && !errors.Is(f.err, errBadEvent) || errors.Is(f.err, ErrTimeout)
+	wasDisconnected := connected && !errors.Is(f.err, errBadEvent)
+	f.again = f.again || wasDisconnected || errors.Is(f.err, ErrTimeout)
 	return f
 }
 

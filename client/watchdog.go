@@ -147,7 +147,10 @@ func (w *watchdog) release(silence time.Duration) bool {
 	if w.write { // An import has no heartbeats.
 		return streamIsOverdue && w.probeIsIgnored()
 	}
-	return streamIsOverdue || w.plan.movable && (w.probeIsIgnored() || w.delivery.isConnecting())
+	if streamIsOverdue {
+		return true
+	}
+	return w.plan.movable && (w.probeIsIgnored() || w.delivery.isConnecting())
 }
 
 // probeIsIgnored reports whether the silent node has had time to answer its probe.

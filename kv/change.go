@@ -57,7 +57,9 @@ func Add(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 	if err != nil {
 		return nil, nil, Refusal("the increment is not a 64-bit integer")
 	}
-	if n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n {
+	overflows := n > 0 && sum > math.MaxInt64-n
+	underflows := n < 0 && sum < math.MinInt64-n
+	if overflows || underflows {
 		return nil, nil, Refusal("the result would overflow 64 bits")
 	}
 	next.Value = strconv.AppendInt(nil, sum+n, 10)

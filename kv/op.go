@@ -171,12 +171,14 @@ type Condition struct {
 // zero Entry for a key that has no entry.
 func (c *Condition) Holds(e *Entry, now int64) bool {
 	live := !e.Version.IsZero() && e.Live(now)
+	needsListedVersion := c.Matches && !c.MatchAny
+	hasVersion := live || c.Tombstones
 	switch {
 	case c.MatchAny && !live:
 		return false
 	case c.Tombstones && !e.Version.Written() && e.Version.Time < Reading(c.Since):
 		return true
-	case c.Matches && !c.MatchAny && (!live && !c.Tombstones || !slices.Contains(c.Match, e.Version)):
+	case needsListedVersion && (!hasVersion || !slices.Contains(c.Match, e.Version)):
 		return false
 	case c.NoneMatchAny && live:
 		return false

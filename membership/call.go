@@ -116,7 +116,8 @@ func (p *Pool) brief(up []knownPeer) {
 	}
 	member := up[rand.IntN(len(up))]
 	news := slices.DeleteFunc(p.first.seedless(), func(n firstNode) bool {
-		return n.knownPeer == member || n.DNSName == "" && slices.Contains(up, n.knownPeer)
+		isUpWithoutDNSName := n.DNSName == "" && slices.Contains(up, n.knownPeer)
+		return n.knownPeer == member || isUpWithoutDNSName
 	})
 	if len(news) > 0 {
 		p.net.exchange(member.Gossip, callMessage{From: p.identity(), To: member, Absent: news}, p.cfg.Timing.Stream)

@@ -22,7 +22,11 @@ func family(cluster string) string {
 // [Newcomer]) matches any generation of its cluster. The empty ID of a node without a cluster matches only
 // itself.
 func SameCluster(a, b string) bool {
-	return a == b || family(a) == family(b) && (strings.HasSuffix(a, anyGeneration) || strings.HasSuffix(b, anyGeneration))
+	if a == b {
+		return true
+	}
+	eitherIsJoining := strings.HasSuffix(a, anyGeneration) || strings.HasSuffix(b, anyGeneration)
+	return eitherIsJoining && family(a) == family(b)
 }
 
 // isAdmitted reports whether a node with this identity has been admitted to its cluster.

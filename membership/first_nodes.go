@@ -29,7 +29,7 @@ type firstNode struct {
 
 // invalid reports whether the name, the address or the DNS name is malformed.
 func (n firstNode) invalid() bool {
-	return n.knownPeer.invalid() || n.DNSName != "" && CheckSeed(n.DNSName) != nil
+	return n.knownPeer.invalid() || (n.DNSName != "" && CheckSeed(n.DNSName) != nil)
 }
 
 // replaces reports whether n is the same node as old, perhaps after a restart. A node that has seeds never

@@ -359,7 +359,7 @@ func (t *transport) isCut() bool { return t.cut != nil && t.cut() }
 
 // loses reports whether fault injection drops a packet or connection to addr.
 func (t *transport) loses(addr string, packet bool) bool {
-	return t.isCut() || t.lose != nil && t.lose(addr, packet)
+	return t.isCut() || (t.lose != nil && t.lose(addr, packet))
 }
 
 // dial opens a connection, unless the timeout passes or the transport hangs up first.

@@ -49,7 +49,7 @@ func (a *attempts) run(ctx context.Context, db Client, t client.Txn) (*client.Tx
 	}
 	wasInterrupted := ctx.Err() != nil
 	hidesReason := hasReason(a.cause) && !hasReason(err)
-	if a.cause == nil || !wasInterrupted && !hidesReason {
+	if a.cause == nil || (!wasInterrupted && !hidesReason) {
 		a.cause = err
 	}
 	return nil, err

@@ -52,8 +52,9 @@ func (h *faultInjector) run(ctx context.Context) error {
 		}
 		// Undo the fault even if its command failed, because it may have taken partial effect.
 		undone := command(context.WithoutCancel(ctx), how.undo, name)
-		if err := errors.Join(err, undone); err != nil && ctx.Err() == nil || undone != nil {
-			return fmt.Errorf("the fault on %s may still be active: %w", name, err)
+		failedToInject := err != nil && ctx.Err() == nil
+		if failedToInject || undone != nil {
+			return fmt.Errorf("the fault on %s may still be active: %w", name, errors.Join(err, undone))
 		}
 		h.out.say("%s is restored", name)
 		began := time.Now()

@@ -117,7 +117,8 @@ var fileLike = regexp.MustCompile(`\.\pL[\pL\d]{0,7}$|^(\.\.?|~)[/\\]|^-$`)
 func looksLikeFile(name string) bool {
 	dir, file := filepath.Split(name)
 	_, err := os.Stat(dir)
-	return fileLike.MatchString(name) || len(dir) > 1 && file != "" && err == nil
+	isInExistingDir := len(dir) > 1 && file != "" && err == nil
+	return fileLike.MatchString(name) || isInExistingDir
 }
 
 // checkEmpty returns an error if an export has selected nothing because its prefix was meant as a file or a pattern.

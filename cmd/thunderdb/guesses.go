@@ -79,7 +79,8 @@ func listingFlagAdvice(cmd *cobra.Command, name string) string {
 func misplacedFlagAdvice(cmd *cobra.Command, name string) string {
 	var uses []string
 	for _, other := range cmd.Root().Commands() {
-		isCandidate := !cmd.HasParent() || cmd.Name() == "demo" && other.Name() == "serve"
+		mayMeanServe := cmd.Name() == "demo" && other.Name() == "serve"
+		isCandidate := !cmd.HasParent() || mayMeanServe
 		flag := flagKnownAs(other, name)
 		if !isCandidate || other.Hidden || flag == "" {
 			continue

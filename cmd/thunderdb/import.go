@@ -155,8 +155,10 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 		format = "json"
 	}
 	selected := jsonSelection{records: i.layout.records}
+	hasNonRDBFormat := format != "" && format != "rdb"
+	hasFileFlags := hasLayout || hasDialect || hasRecords || hasNonRDBFormat
 	switch base, _ := splitCompression(name); {
-	case migrate.IsURL(name) && (hasLayout || hasDialect || hasRecords || format != "" && format != "rdb"):
+	case migrate.IsURL(name) && hasFileFlags:
 		return nil, usageError{errors.New("--format and the flags for tables and JSON do not apply to a Redis server")}
 	case migrate.IsURL(name):
 		redis, err := parseRedisSource(name, tls)

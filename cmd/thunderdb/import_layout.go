@@ -53,7 +53,7 @@ func (l importLayout) forJSON(explicit bool) jsonSelection {
 	onlyColumns := l.CSVLayout == client.CSVLayout{KeyColumn: l.KeyColumn, ValueColumn: l.ValueColumn}
 	_, err := strconv.Atoi(l.KeyColumn)
 	byNumber := err == nil
-	if !onlyColumns || byNumber && !explicit {
+	if !onlyColumns || (byNumber && !explicit) {
 		return jsonSelection{}
 	}
 	fields := jsonfile.Fields{Key: l.template, Value: l.ValueColumn}

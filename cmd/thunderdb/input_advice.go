@@ -19,7 +19,8 @@ const membersAdvice = "if the records are the members of an object, first turn t
 
 // adviceOnResult returns the likely cause if an import of JSON has failed, or nil. err is the import's own error.
 func (in *input) adviceOnResult(stored, failed int64, err error) error {
-	rejectedAll := err == nil && failed > 0 || errors.Is(err, jsonfile.ErrLargeObject)
+	hasFailedRecords := err == nil && failed > 0
+	rejectedAll := hasFailedRecords || errors.Is(err, jsonfile.ErrLargeObject)
 	switch {
 	case in.shape == nil:
 		return nil

@@ -36,7 +36,8 @@ func (in *input) inspect(name, format string) error {
 	}
 	in.looksLikeJSON = jsonfile.LooksLikeJSON(head)
 	assumed := format == "" && in.format == client.Text
-	isJSON := in.format == client.NDJSON || (assumed || in.selected.Key != nil) && in.looksLikeJSON
+	mayBeJSON := assumed || in.selected.Key != nil
+	isJSON := in.format == client.NDJSON || (mayBeJSON && in.looksLikeJSON)
 	hasCR := ingest.HasCRLineEnds(head)
 	in.isTableWithCR = hasCR && in.format == client.CSV && !isJSON
 	if hasCR && !in.isTableWithCR {

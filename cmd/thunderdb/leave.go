@@ -232,7 +232,10 @@ func isOut(state *client.Cluster, node string) bool {
 // lacksMember reports whether a node is out of the newest ring. It may still be draining.
 func lacksMember(state *client.Cluster, node string) bool {
 	m := state.Member(node)
-	return m == nil || m.Partitions == 0 && (m.Status == "leaving" || m.Status == "down")
+	if m == nil {
+		return true
+	}
+	return m.Partitions == 0 && (m.Status == "leaving" || m.Status == "down")
 }
 
 // hasDrained reports whether a node is out of the ring and the others have its data. state is the report of c.

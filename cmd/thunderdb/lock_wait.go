@@ -36,7 +36,8 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 	isHeld := errors.Is(err, lock.ErrHeld)
 	isOutage := r.isOutage(err)
 	hasTime := r.waitUntil.IsZero() || time.Now().Before(r.waitUntil)
-	if !isHeld && !isOutage || !hasTime || ctx.Err() != nil {
+	isTemporary := isHeld || isOutage
+	if !isTemporary || !hasTime || ctx.Err() != nil {
 		return nil, r.notAcquired(err)
 	}
 	if isOutage || isTerminal(r.cmd.ErrOrStderr()) {

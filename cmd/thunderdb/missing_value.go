@@ -28,7 +28,7 @@ func checkFlagValues(root *cobra.Command, args []string) (*cobra.Command, error)
 	flags := cmd.Flags()
 	err := flags.ParseAll(withoutAttachedValues(rest), func(f *pflag.Flag, value string) error {
 		isStrict := annotation(f, refusesFlagLike) != ""
-		isMissing := namesFlag(flags, value) || isStrict && resemblesFlag(flags, value)
+		isMissing := namesFlag(flags, value) || (isStrict && resemblesFlag(flags, value))
 		if !isMissing {
 			return nil
 		}

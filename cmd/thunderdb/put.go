@@ -34,7 +34,7 @@ as application/octet-stream.`,
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if ttl < 0 || ttl == 0 && cmd.Flags().Changed("ttl") {
+			if ttl < 0 || (ttl == 0 && cmd.Flags().Changed("ttl")) {
 				return usageError{fmt.Errorf("--ttl %s: must be above 0", ttl)}
 			}
 			value, err := putValue(args[1:], cmd.InOrStdin())

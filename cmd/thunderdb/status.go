@@ -60,7 +60,7 @@ node that is idle after a leave or a cancelled join.`,
 	var timeout time.Duration
 	cmd.Flags().Var((*duration)(&timeout), "timeout", "time limit for --wait; on timeout, exit with the state's code, or 4 if it is OK but still rebalancing (default: no limit)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if timeout != 0 && !*wait || timeout < 0 {
+		if timeout < 0 || (timeout != 0 && !*wait) {
 			return usageError{errors.New("--timeout requires --wait and must be positive")}
 		}
 		if *allowPending && !*wait {

@@ -68,7 +68,7 @@ func (p Policy) Scope() Scope {
 
 // Includes reports whether e may be evicted. The cluster's internal keys never are.
 func (s Scope) Includes(e *kv.Entry) bool {
-	if s == NoKeys || s == Volatile && e.Expires == 0 {
+	if s == NoKeys || (s == Volatile && e.Expires == 0) {
 		return false
 	}
 	id, _ := namespace.Split(e.Key)

@@ -60,7 +60,8 @@ func (l *Lines) atMark() bool {
 func (l *Lines) firstDoubt(read func() error) error {
 	start := l.hold()
 	defer l.rewind(start)
-	for l.Ready() || errors.Is(l.err, io.EOF) && l.begin < l.end {
+	hasFinalLine := func() bool { return errors.Is(l.err, io.EOF) && l.begin < l.end }
+	for l.Ready() || hasFinalLine() {
 		if err := read(); IsDoubt(err) {
 			return err
 		}

@@ -48,10 +48,15 @@ func (r *Record) set(row Row, err error) error {
 
 // Read implements io.Reader.
 func (s *Selection) Read(p []byte) (int, error) {
-	for s.err == nil && (s.out.Len() == 0 || s.out.Len() < len(p) && s.lines.Ready()) {
+	for s.err == nil && shouldFill(&s.out, len(p), s.lines) {
 		s.err = s.convert()
 	}
 	return drain(&s.out, p, s.err)
+}
+
+// shouldFill reports whether a Read of size bytes should add another line to out. It waits for input only if out is empty.
+func shouldFill(out *bytes.Buffer, size int, lines *Lines) bool {
+	return out.Len() == 0 || (out.Len() < size && lines.Ready())
 }
 
 // drain reads from out, and returns err together with the last bytes.

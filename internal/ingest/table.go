@@ -151,7 +151,7 @@ func (t *Table) checkSpelling() error {
 	case maySwallowRows && t.dialect.Quotes == QuotesUnknown:
 		return Doubtf("a quote on line %d joins the lines up to %d, which may be separate rows; import with --literal-quotes "+
 			"if they are, or with --literal-quotes=false if the field is quoted", r.line, t.lines.number)
-	case t.isAssumed && (r.hasForeignQuote || !r.hasQuotes && bytes.ContainsAny(r.field(0), ";\t")):
+	case t.isAssumed && r.suggestsOtherDelimiter():
 		return ErrSeparator
 	case r.hasSpacedQuote && !t.trimSpaces:
 		return Doubtf("line %d has spaces around a quoted field; import with %v to ignore them, or with import's %s "+
@@ -159,6 +159,14 @@ func (t *Table) checkSpelling() error {
 			Layout{Delimiter: t.delimiter}.String())
 	}
 	return nil
+}
+
+// suggestsOtherDelimiter reports whether the row seems to have another delimiter than the one it was read with.
+func (r *row) suggestsOtherDelimiter() bool {
+	if r.hasForeignQuote {
+		return true
+	}
+	return !r.hasQuotes && bytes.ContainsAny(r.field(0), ";\t")
 }
 
 // checkSpaces returns a doubt if a field of the current row starts with a space that may be padding or data.
@@ -201,7 +209,7 @@ func (t *Table) checkColumns() error {
 		default:
 			advice = fmt.Sprintf("; to drop the further fields, import with --key-column %d --value-column %d", c.key+1, c.value+1)
 		}
-		if r.isMultiline || r.hasQuotes && t.delimiter == '\t' {
+		if r.isMultiline || (r.hasQuotes && t.delimiter == '\t') {
 			advice += literalQuotesAdvice
 		}
 		return BadLine(fmt.Errorf("expected %d columns, found %d%s", c.needed, r.columns, advice))

@@ -79,7 +79,8 @@ func (t *Table) findNames(candidates []byte, most int) (best reading) {
 	isNamed := func(r *row) bool { return r.columns > 1 && r.hasNames(names) }
 	for _, mayWait := range []bool{false, true} {
 		for _, delimiter := range candidates {
-			rows := t.sample(delimiter, most, func(r *row) bool { return isNamed(r) || !mayWait && !t.lines.Ready() })
+			isLast := func(r *row) bool { return isNamed(r) || (!mayWait && !t.lines.Ready()) }
+			rows := t.sample(delimiter, most, isLast)
 			if len(rows) == 0 || !isNamed(&rows[len(rows)-1].row) {
 				continue
 			}
@@ -156,7 +157,8 @@ func (t *Table) useNamedHeader(rows []sampleRow) error {
 
 // mayBeRecord reports whether a row above a header with the headerNames could be part of the table.
 func (t *Table) mayBeRecord(r, header *sampleRow) bool {
-	hasWidth := r.columns == header.columns || r.filled == header.filled || t.dialect.ShortRows && r.columns < header.columns
+	isAllowedShort := t.dialect.ShortRows && r.columns < header.columns
+	hasWidth := r.columns == header.columns || r.filled == header.filled || isAllowedShort
 	isSentence := r.isSpaced() && !header.hasSpaced
 	if r.isComment || isSentence || !hasWidth || r.cells() < min(2, header.columns) {
 		return false
@@ -185,7 +187,8 @@ func (t *Table) useFirstRow() error {
 	}
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
-	isEvident := first.isApart || at > 0 && rows[at-1].isComment || isAboveDigits(rows[at:])
+	followsComment := at > 0 && rows[at-1].isComment
+	isEvident := first.isApart || followsComment || isAboveDigits(rows[at:])
 	if at > 0 && (countNumbers(first.names()) > 0 || !isEvident) {
 		return Doubtf("%v has no delimiter, and %v may be data; import with %v if that is the header, "+
 			"or with %v if it is data", &rows[at-1].row, &first.row, headerAt(first.line), Layout{NoHeader: true})

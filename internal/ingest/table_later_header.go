@@ -34,14 +34,16 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	h := &t.header
 	isRepeat := h.line > 0 && r.equals(h.names)
 	isUnderline := h.line > 0 && r.line == h.line+1 && !bytes.ContainsFunc(r.text, isNotRule) && bytes.Contains(r.text, []byte("---"))
-	if isUnderline || isRepeat && slices.ContainsFunc(h.names, isWord) {
+	repeatsWords := isRepeat && slices.ContainsFunc(h.names, isWord)
+	if isUnderline || repeatsWords {
 		return errNoRecord
 	}
 	hasSelected := h.selected != nil && r.hasNames(h.selected)
 	if hasSelected && h.isCoincidence(r) {
 		return nil
 	}
-	mayBeHeader := isRepeat || hasSelected || startsFile && h.line > 0 && !r.hasDigits()
+	startsFileWithoutDigits := startsFile && h.line > 0 && !r.hasDigits()
+	mayBeHeader := isRepeat || hasSelected || startsFileWithoutDigits
 	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
 	const split = "split the file there if it starts another table"
 	if hasAllNames {

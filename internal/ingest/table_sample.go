@@ -31,7 +31,8 @@ func (t *Table) rowsAhead(delimiter byte) iter.Seq[sampleRow] {
 		for {
 			s.row = row{} // The caller may keep the previous one.
 			err := s.scan()
-			if err != nil && !IsBadLine(err) || errors.Is(err, ErrLongLine) {
+			isFatal := err != nil && !IsBadLine(err)
+			if isFatal || errors.Is(err, ErrLongLine) {
 				return
 			}
 			if !yield(sampleRow{row: s.row, err: err}) || t.lines.held-start.held >= SampleBytes || t.lines.atMark() {
@@ -175,7 +176,7 @@ func (r reading) score(hasHeader bool) int {
 			fitting++
 		}
 	}
-	mayBeTitles := first == 0 || !hasHeader && first < fitting
+	mayBeTitles := first == 0 || (!hasHeader && first < fitting)
 	if fitting == len(rows)-first && mayBeTitles {
 		return math.MaxInt
 	}

@@ -53,7 +53,7 @@ func (t *Table) tableAbove(header *sampleRow) *sampleRow {
 				continue
 			}
 			byWidth[r.filled] = append(byWidth[r.filled], r)
-			if rows := byWidth[r.filled]; len(rows) == 3 || len(rows) == 2 && r.filled == header.filled {
+			if rows := byWidth[r.filled]; len(rows) == 3 || (len(rows) == 2 && r.filled == header.filled) {
 				return &rows[0]
 			}
 		}
@@ -72,7 +72,8 @@ func laterHeader(rows []sampleRow) *sampleRow {
 	isPadded := first.cells() < 2 && (first.filled < 2 || second.filled > 2)
 	isRemark := first.isComment && first.isSpaced()
 	isSetOff := second.isApart && (len(rows) == 2 || !rows[2].isApart)
-	if isPadded || isRemark || first.mayBeTitle() && countNumbers(second.names()) == 0 {
+	isTitleAboveNames := first.mayBeTitle() && countNumbers(second.names()) == 0
+	if isPadded || isRemark || isTitleAboveNames {
 		return &rows[1+firstOfTable(rows[1:])]
 	}
 	if isSetOff && !second.hasDigits() {

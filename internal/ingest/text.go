@@ -86,7 +86,7 @@ func (t *Text) split(line []byte) (Row, error) {
 		t.chosen = t.choose()
 	}
 	end := space
-	if found == tabSeparator || found == eitherSeparator && t.chosen == tabSeparator {
+	if found == tabSeparator || (found == eitherSeparator && t.chosen == tabSeparator) {
 		end = tab
 	}
 	row.Key = line[:end]
@@ -130,7 +130,8 @@ func (t *Text) choose() separator {
 			seen[found]++
 		}
 		rows++
-		if seen[spaceSeparator] > 0 || rows >= SampleRows && seen[tabSeparator] > 0 {
+		hasFullSampleWithTabs := rows >= SampleRows && seen[tabSeparator] > 0
+		if seen[spaceSeparator] > 0 || hasFullSampleWithTabs {
 			break
 		}
 	}

@@ -32,7 +32,7 @@ type lineCheck struct {
 
 // Read implements io.Reader.
 func (c *lineCheck) Read(p []byte) (int, error) {
-	for c.err == nil && (c.out.Len() == 0 || c.out.Len() < len(p) && c.lines.Ready()) {
+	for c.err == nil && shouldFill(&c.out, len(p), c.lines) {
 		c.err = c.pass()
 	}
 	return drain(&c.out, p, c.err)

@@ -81,7 +81,7 @@ func Numbered(publications ...Publication) (messages []kv.Op) {
 
 // HasID reports whether an operation is a message from [Numbered], which must pass through [Queue.DeliverOnce].
 func HasID(op *kv.Op) bool {
-	return op.Verb == QueuedPublish || op.Verb == kv.Publish && !op.Version.IsZero()
+	return op.Verb == QueuedPublish || (op.Verb == kv.Publish && !op.Version.IsZero())
 }
 
 // Size returns the memory that messages take in a queue.

@@ -31,7 +31,7 @@ func (s *suite) testCancelled(t *testing.T) {
 	cancel()
 
 	e, err := store.Get(ctx, key(1), nil)
-	if isMisleading(err) || err == nil && !same(&e, &before) {
+	if isMisleading(err) || (err == nil && !same(&e, &before)) {
 		t.Errorf("Get = %s, %v", describe(&e), err)
 	}
 	expect(t, store, &before)
@@ -62,7 +62,8 @@ func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 		found, errs := getBatch(ctx, getter, [][]byte{key(1), key(1)})
 		want := write(key(1), 1)
 		for i, err := range errs {
-			if isMisleading(err) || errors.Is(err, errStale) || err == nil && !same(&found[i], &want) {
+			isWrongEntry := err == nil && !same(&found[i], &want)
+			if isMisleading(err) || errors.Is(err, errStale) || isWrongEntry {
 				t.Errorf("GetBatch = %s, %v", describe(&found[i]), err)
 			}
 		}
@@ -81,12 +82,14 @@ func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 		return
 	}
 	save(t, meta, "fact", []byte("before"))
-	if data, err := meta.LoadMeta(ctx, "fact"); isMisleading(err) || err == nil && string(data) != "before" {
+	if data, err := meta.LoadMeta(ctx, "fact"); isMisleading(err) || (err == nil && string(data) != "before") {
 		t.Errorf("LoadMeta = %q, %v", data, err)
 	}
 	err := meta.SaveMeta(ctx, "fact", []byte("after"))
 	data, lerr := meta.LoadMeta(context.Background(), "fact")
-	if isMisleading(err) || lerr != nil || string(data) != "after" && (err == nil || string(data) != "before") {
+	failedCleanly := err != nil && string(data) == "before"
+	isConsistent := string(data) == "after" || failedCleanly
+	if isMisleading(err) || lerr != nil || !isConsistent {
 		t.Errorf("SaveMeta: %v, and then LoadMeta = %q, %v", err, data, lerr)
 	}
 }
@@ -108,7 +111,9 @@ func cancelledPurge(ctx context.Context, t *testing.T, store kv.Store, purger kv
 	}
 	for i := range refs {
 		_, gerr := store.Get(context.Background(), refs[i].Key, nil)
-		if gone := errors.Is(gerr, kv.ErrNotFound); purged[i] && !gone || err == nil && !purged[i] {
+		survivedPurge := purged[i] && !errors.Is(gerr, kv.ErrNotFound)
+		skippedSilently := err == nil && !purged[i]
+		if survivedPurge || skippedSilently {
 			t.Fatalf("purged[%d] is %v after %v, and then Get: %v", i, purged[i], err, gerr)
 		}
 	}
@@ -128,7 +133,9 @@ func checkDone(t tester, store kv.Store, batch []kv.Entry, done []kv.Applied, er
 		case v.IsZero() && !done[i].Was.IsZero():
 			t.Fatalf("done[%d] is %v after %v", i, done[i], err)
 		case !v.IsZero():
-			if e := get(t, store, batch[i].Key); e.Version.Compare(v) < 0 || e.Version == batch[i].Version && !same(&e, &batch[i]) {
+			e := get(t, store, batch[i].Key)
+			isAltered := e.Version == batch[i].Version && !same(&e, &batch[i])
+			if e.Version.Compare(v) < 0 || isAltered {
 				t.Fatalf("done[%d].Held was %v after %v, but there is %s", i, v, err, describe(&e))
 			}
 		case err == nil:

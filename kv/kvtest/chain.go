@@ -86,8 +86,10 @@ func writeChain(store kv.Store, h *history, seed uint64, rounds, keys int) error
 				return err
 			}
 			for i := range done {
-				if d := done[i]; d.Held.Compare(batch[i].Version) < 0 || d.Was.Compare(d.Held) > 0 ||
-					d.Was != d.Held && d.Held != batch[i].Version {
+				d := done[i]
+				holdsTooOld := d.Held.Compare(batch[i].Version) < 0 || d.Was.Compare(d.Held) > 0
+				changedToOther := d.Was != d.Held && d.Held != batch[i].Version
+				if holdsTooOld || changedToOther {
 					return fmt.Errorf("%v after %v of %s was applied", d, batch[i].Version, batch[i].Key)
 				}
 				h.add(batch[i].Key, done[i])

@@ -293,7 +293,7 @@ func (m *machine) stats(t *rapid.T) {
 	// Use whole seconds, because Stats is only that accurate.
 	now := start + 1000*rapid.Int64Range(-4, 4).Draw(t, "second")
 	got, want := m.store.(kv.Counter).Stats(now), m.model.stats(now)
-	if got.Resident < 0 || got.Resident == 0 && want.Entries > 0 {
+	if got.Resident < 0 || (got.Resident == 0 && want.Entries > 0) {
 		t.Fatalf("Stats say %d bytes are resident for %d entries", got.Resident, want.Entries)
 	}
 	got.Resident = 0

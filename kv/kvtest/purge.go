@@ -207,9 +207,12 @@ func (s *suite) testPurgeDuringWrites(t *testing.T) {
 	var purged atomic.Int64
 	var writing, purging sync.WaitGroup
 	done := make(chan struct{})
+	needsMore := func(written int) bool {
+		return written < writes || (purged.Load() < purges && written < 50*writes)
+	}
 	for w := range writers {
 		writing.Go(func() {
-			for n := 0; (n < writes || purged.Load() < purges && n < 50*writes) && !t.Failed(); n++ {
+			for n := 0; needsMore(n) && !t.Failed(); n++ {
 				k := n % keys
 				e := write(key(k), 1+w+writers*(n/keys))
 				if n%4 == 3 {

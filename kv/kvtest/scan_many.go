@@ -77,7 +77,8 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 		for n := 1; writeRound(t, store, fresh, n, 3, done); n++ {
 		}
 	})
-	for n := 0; (n < 10 || rounds.Load() < 5 && n < 1000) && !t.Failed(); n++ {
+	needsMore := func(scans int) bool { return scans < 10 || (rounds.Load() < 5 && scans < 1000) }
+	for n := 0; needsMore(n) && !t.Failed(); n++ {
 		since := int(rounds.Load())
 		var visited []kv.Entry
 		err := store.(kv.Scanner).Scan(context.Background(), 0, nil, func(e *kv.Entry) bool {
@@ -150,7 +151,7 @@ func (s *suite) testScanCancelled(t *testing.T) {
 			return true
 		})
 		cancel()
-		if isMisleading(err) || err == nil && visited != many {
+		if isMisleading(err) || (err == nil && visited != many) {
 			t.Errorf("a scan that was cancelled when it had visited %d visited %d of %d: %v", last, visited, many, err)
 		}
 		if found := s.scan(t, store.(kv.Scanner), 0, nil, many+1); len(found) != len(entries) {

@@ -119,7 +119,7 @@ func (s *suite) scan(t tester, store kv.Scanner, partition int, from []byte, lim
 	last := from
 	for i := range found {
 		k := found[i].Key
-		if c := bytes.Compare(k, last); c < 0 || c == 0 && i > 0 {
+		if c := bytes.Compare(k, last); c < 0 || (c == 0 && i > 0) {
 			t.Fatalf("Scan from %s visited %s after %s", shorten(from), shorten(k), shorten(last))
 		}
 		if p := kv.Partition(k, s.Partitions); p != partition {

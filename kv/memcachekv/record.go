@@ -127,7 +127,8 @@ var roomBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisec
 func (srv *server) storeRecord(c *conn, data []byte, cas uint64) error {
 	names := srv.store.names
 	stored := c.put(names.record, data, cas, 0)
-	if srv.evicts || stored != nil && !errors.Is(stored, kv.ErrFull) {
+	spareCannotHelp := stored != nil && !errors.Is(stored, kv.ErrFull)
+	if srv.evicts || spareCannotHelp {
 		return stored
 	}
 	spare, err := c.get(names.spare)
@@ -183,8 +184,11 @@ func (r *record) encode() []byte {
 // (lapsed), it also checks that no other process has written the record meanwhile.
 func (srv *server) keepRecord(c *conn, lapsed bool) error {
 	found, err := c.get(srv.store.names.record)
-	if err != nil || found.cas != 0 && !lapsed {
+	if err != nil {
 		return err
+	}
+	if found.cas != 0 && !lapsed {
+		return nil
 	}
 	return srv.writeRecord(c)
 }

@@ -118,7 +118,7 @@ func (c *cache) step(owner *evict.Owner, now int64) bool {
 	h.cold = slices.Delete(h.cold, 0, len(h.cold))
 	if isSlab && a.fills[block].used > 0 {
 		a.fills[block].pinned = !warm && block != a.head
-		if dead := a.fills[block].dead(); dead >= slabSize/wasteShare || dead > 0 && !warm {
+		if dead := a.fills[block].dead(); dead >= slabSize/wasteShare || (dead > 0 && !warm) {
 			m.evacuateSlab(s, block)
 		}
 	}

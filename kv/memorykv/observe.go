@@ -19,9 +19,13 @@ func (m *Store) Observe(o kv.Observer) {
 // must hold the shard's lock.
 func (m *Store) notify(old *record, now *kv.Entry) {
 	o := m.observer.Load()
+	if o == nil {
+		return
+	}
 	removed := old != nil && old.flags&flagDeleted == 0
 	added := now != nil && !now.Deleted
-	if o == nil || removed && added && old.expires == now.Expires && o.overwrites != nil && o.overwrites.IgnoresOverwrite(old.key, old.version) {
+	isPlainOverwrite := removed && added && old.expires == now.Expires
+	if isPlainOverwrite && o.overwrites != nil && o.overwrites.IgnoresOverwrite(old.key, old.version) {
 		return
 	}
 	if removed {

@@ -75,7 +75,8 @@ func (a *anchor) check() error {
 	}
 	same, err := a.is(info)
 	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) // Network file systems forget deleted files.
-	if gone || err == nil && !same {
+	replaced := err == nil && !same
+	if gone || replaced {
 		return &missingError{a.path}
 	}
 	return err

@@ -131,7 +131,9 @@ func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func
 	if err == nil {
 		return true, nil
 	}
-	if isDiskFull(err) && category == compaction || isMissing(err) && isTable(path) {
+	compactionLacksSpace := isDiskFull(err) && category == compaction
+	tableLacksDirectory := isMissing(err) && isTable(path)
+	if compactionLacksSpace || tableLacksDirectory {
 		return false, err
 	}
 	g.fail(&fault{op: op, path: path, err: err, sync: op == "sync" || op == "close"})

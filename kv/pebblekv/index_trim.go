@@ -31,7 +31,7 @@ func (x indexes) SetReach(reach time.Duration) { x.cfg.indexReach.Store(int64(re
 func (e *engine) horizonAt(now time.Time) int64 {
 	usage, err := e.fs.GetDiskUsage(e.dir)
 	isFull := err == nil && usage.TotalBytes > 0 && int64(usage.AvailBytes) < e.room.kept(forValue, usage)+minMemTable
-	if isFull || e.space.tight && !e.sums.AllBuilt(e.partitions) {
+	if isFull || (e.space.tight && !e.sums.AllBuilt(e.partitions)) {
 		return now.Add(fullDiskLead).UnixMilli()
 	}
 	reach := cmp.Or(time.Duration(e.indexReach.Load()), derived.DefaultReach)

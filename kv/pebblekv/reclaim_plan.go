@@ -78,7 +78,8 @@ func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps 
 			next := &tables[i+1]
 			_, partEnd, _ := c.endOfPart(last)
 			samePart := partEnd == nil || bytes.Compare(next.Largest.UserKey, partEnd) < 0
-			if samePart && size+next.Size <= limit || bytes.Equal(next.Largest.UserKey, last) {
+			fitsInStep := samePart && size+next.Size <= limit
+			if fitsInStep || bytes.Equal(next.Largest.UserKey, last) {
 				continue
 			}
 		}

@@ -79,7 +79,8 @@ func (c *scrubSchedule) checkFiles(ctx context.Context) (changed bool) {
 			c.files[path] = fileState{size: info.Size(), modified: info.ModTime().UnixNano(), mode: info.Mode()}
 		}
 		before, known := previous[path]
-		differs[path] = err != nil || known && before != c.files[path]
+		wasModified := known && before != c.files[path]
+		differs[path] = err != nil || wasModified
 	}
 	live, err := c.store.tablePaths(ctx) // A compaction may have deleted some meanwhile.
 	return err != nil || slices.ContainsFunc(live, func(path string) bool { return differs[path] })

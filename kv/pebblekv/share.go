@@ -122,7 +122,9 @@ func (w *work) settleShares(shares []share) (failure error) {
 func (w *work) syncShares(shares []share) error {
 	anySent := false
 	for _, s := range shares {
-		anySent = anySent || s.err == nil && s.sent
+		if s.err == nil && s.sent {
+			anySent = true
+		}
 	}
 	if !w.syncs() || !anySent {
 		return nil

@@ -53,7 +53,7 @@ func window(entries []kv.Entry) int {
 	size := 0
 	for i := range entries {
 		size += len(entries[i].Key) + len(entries[i].Value)
-		if i == windowEntries || i > 0 && size > windowBytes {
+		if i == windowEntries || (i > 0 && size > windowBytes) {
 			return i
 		}
 	}

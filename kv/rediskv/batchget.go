@@ -56,8 +56,12 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 	trusted := err == nil || s.lease.valid()
 	for i, answer := range answers {
 		found[i], errs[i] = kv.Entry{}, err
-		if answer == nil || !trusted || err != nil && errors.Is(answer.err, redis.ErrNil) {
-			continue // The key was never read, or the server may have lost data.
+		if answer == nil {
+			continue // The key was never read.
+		}
+		absenceIsUnverified := err != nil && errors.Is(answer.err, redis.ErrNil)
+		if !trusted || absenceIsUnverified {
+			continue // The server may have lost data.
 		}
 		data, failed := redis.Bytes(answer.result())
 		if errs[i] = s.explain("get", failed); errs[i] != nil {

@@ -166,7 +166,8 @@ func resolve(named, from string) string {
 	host := strings.Trim(named[:max(colon, 0)], "[]")
 	port := named[colon+1:]
 	own, ownPort, _ := net.SplitHostPort(from) // from was dialed, so it is well formed.
-	if host == "" || isLoopback(host) && !isLoopback(own) {
+	isRemoteLoopback := isLoopback(host) && !isLoopback(own)
+	if host == "" || isRemoteLoopback {
 		host = own
 	}
 	if port == "0" {

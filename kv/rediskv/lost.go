@@ -74,7 +74,8 @@ func (s *Store) guardValue() string {
 // returns errUnguarded, which makes Store.do renew the lease.
 func (s *Store) guarded(reply any, err error) error {
 	value, err := redis.String(reply, err)
-	if errors.Is(err, redis.ErrNil) || err == nil && s.guardValue() != "" && value != s.guardValue() {
+	namesOtherHolder := err == nil && s.guardValue() != "" && value != s.guardValue()
+	if errors.Is(err, redis.ErrNil) || namesOtherHolder {
 		return errUnguarded
 	}
 	return err

@@ -24,7 +24,8 @@ func (s *Store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 // holds the lease, and otherwise errUnguarded, because the server may have been flushed.
 func (s *Store) missingMeta(ctx context.Context) error {
 	holder, err := redis.String(s.client.do(ctx, "GET", s.layout.root+"lease"))
-	if errors.Is(err, redis.ErrNil) || err == nil && holder != s.lease.holder {
+	hasOtherHolder := err == nil && holder != s.lease.holder
+	if errors.Is(err, redis.ErrNil) || hasOtherHolder {
 		return errUnguarded
 	}
 	if err != nil {

@@ -138,8 +138,11 @@ func (s *Store) await(ctx context.Context, waits func(error), op func(context.Co
 		bound, cancel := context.WithTimeout(ctx, s.timeout)
 		err := op(bound)
 		cancel()
+		if err == nil {
+			return nil
+		}
 		var held *heldError
-		if err == nil || !retryable(err) && !errors.As(err, &held) {
+		if !retryable(err) && !errors.As(err, &held) {
 			return err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -39,7 +39,7 @@ func Check(url string) error {
 func parseURL(text string) (*target, error) {
 	t := &target{}
 	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok || scheme != "redis" && scheme != "rediss" {
+	if !ok || (scheme != "redis" && scheme != "rediss") {
 		return nil, errors.New("redis URL: must begin with redis:// or rediss://")
 	}
 	if scheme == "rediss" {

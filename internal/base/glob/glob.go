@@ -62,7 +62,8 @@ func matchClass(pattern []byte, c byte) (rest []byte, ok bool) {
 			high = pattern[2]
 			size = 3
 		}
-		ok = ok || min(low, high) <= c && c <= max(low, high)
+		inRange := min(low, high) <= c && c <= max(low, high)
+		ok = ok || inRange
 		pattern = pattern[size:]
 	}
 	return pattern[min(1, len(pattern)):], ok != not

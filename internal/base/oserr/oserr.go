@@ -66,7 +66,10 @@ var unreadableData = condition{
 // matches reports whether err has this condition on the operating system goos.
 func (c condition) matches(err error, goos string) bool {
 	is := func(code syscall.Errno) bool { return errors.Is(err, code) }
-	return slices.ContainsFunc(c.posix, is) || goos == "windows" && slices.ContainsFunc(c.windows, is)
+	if slices.ContainsFunc(c.posix, is) {
+		return true
+	}
+	return goos == "windows" && slices.ContainsFunc(c.windows, is)
 }
 
 // DiskFull reports whether err says that a disk is full, or that the user's quota on it is exhausted.

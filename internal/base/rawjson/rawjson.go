@@ -49,7 +49,11 @@ func IsString(value []byte) bool { return len(value) >= 2 && value[0] == '"' }
 
 // IsNumber reports whether a value is a number. Further text may follow the value.
 func IsNumber(value []byte) bool {
-	return len(value) > 0 && (value[0] == '-' || '0' <= value[0] && value[0] <= '9')
+	if len(value) == 0 {
+		return false
+	}
+	isDigit := '0' <= value[0] && value[0] <= '9'
+	return isDigit || value[0] == '-'
 }
 
 // Unquote decodes a string. The result may share its memory.

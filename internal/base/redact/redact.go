@@ -75,7 +75,7 @@ func credentialsIn(input string) (found []string) {
 			continue
 		}
 		followsScheme := i > 0
-		if beforeHostPort.MatchString(part) || followsScheme && mayHaveUser(part) {
+		if beforeHostPort.MatchString(part) || (followsScheme && mayHaveUser(part)) {
 			found = append(found, part[:at])
 		}
 	}

@@ -16,5 +16,8 @@ func IsTypo(given, name string) bool {
 	swapped := len(g) > 1 && len(n) > 1 && g[0] == n[1] && g[1] == n[0] && g[2:] == n[2:]
 	dropped := n != "" && g == n[1:]
 	replaced := g != "" && n != "" && g[1:] == n[1:]
-	return added || swapped || len(name) > 2 && (dropped || replaced)
+	if len(name) <= 2 {
+		return added || swapped
+	}
+	return added || swapped || dropped || replaced
 }

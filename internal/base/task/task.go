@@ -73,7 +73,8 @@ func (t *Task) Report(err error) {
 	if t == nil || t.life.Err() != nil {
 		return
 	}
-	if errors.Is(err, ErrSkipped) || err == nil && t.spec.PerItem {
+	itemSucceeded := err == nil && t.spec.PerItem
+	if errors.Is(err, ErrSkipped) || itemSucceeded {
 		return
 	}
 	t.mu.Lock()
@@ -103,7 +104,10 @@ func (t *Task) noteFailure(err error) {
 
 // isOver reports whether a failure of t has ended without a success.
 func (t *Task) isOver(f Failure) bool {
-	return t.life.Err() != nil || t.spec.PerItem && time.Since(f.Last) > Quiet
+	if t.life.Err() != nil {
+		return true
+	}
+	return t.spec.PerItem && time.Since(f.Last) > Quiet
 }
 
 func (t *Task) noteRecovery() {

@@ -39,7 +39,10 @@ func isTableHeader(line string) bool {
 // mayBeTable reports whether the input could be a table. It consumes no line.
 func mayBeTable(l *ingest.Lines) bool {
 	rows := firstRows(l)
-	if len(rows) > 0 && isTableHeader(rows[0]) || len(rows) > 1 && idTable.MatchString(rows[0]+"\n"+rows[1]) {
+	if len(rows) > 0 && isTableHeader(rows[0]) {
+		return true
+	}
+	if len(rows) > 1 && idTable.MatchString(rows[0]+"\n"+rows[1]) {
 		return true
 	}
 	return strings.ContainsFunc(ingest.Delimiters, func(delimiter rune) bool { return areDelimited(rows, delimiter) })
@@ -70,7 +73,7 @@ func firstRows(l *ingest.Lines) (rows []string) {
 			rows = append(rows, row.String())
 			row.Reset()
 		}
-		if len(rows) == ingest.SampleRows || !wait && !l.Ready() {
+		if len(rows) == ingest.SampleRows || (!wait && !l.Ready()) {
 			break
 		}
 	}
@@ -95,7 +98,8 @@ func areDelimited(rows []string, delimiter rune) bool {
 	for _, row := range rows {
 		key := textKey(row)
 		columns := countColumns(row, delimiter)
-		keyIsQuoted := strings.Count(key, `"`)%2 == 1 || delimiter != '\t' && strings.Contains(key, `"`)
+		quotes := strings.Count(key, `"`)
+		keyIsQuoted := quotes%2 == 1 || (delimiter != '\t' && quotes > 0)
 		switch {
 		case columns > 1 && (key == row || keyIsQuoted):
 			notText++
@@ -105,7 +109,9 @@ func areDelimited(rows []string, delimiter rune) bool {
 			inKey = true
 		case columns > 1 && (width == 0 || width == columns):
 			isSentence := len(rows) == 1 && strings.Contains(row, string(delimiter)+" ")
-			inValue = inValue || !isSentence && !typicalText.MatchString(row)
+			if !inValue && !isSentence {
+				inValue = !typicalText.MatchString(row)
+			}
 		default:
 			continue
 		}

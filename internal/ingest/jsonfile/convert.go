@@ -59,7 +59,9 @@ func (c *Converter) enterEntryOrResponse() {
 	isResponse := false
 	mayBeResponse := func() bool { return c.content == Etcd && len(fields) == 0 }
 	c.enterObject(func(name string) (err error) {
-		isResponse = isResponse || mayBeResponse() && slices.Contains(etcdResponseFields, name)
+		if !isResponse && mayBeResponse() {
+			isResponse = slices.Contains(etcdResponseFields, name)
+		}
 		if isResponse {
 			return c.responseMember(name)
 		}

@@ -74,13 +74,14 @@ func (o *opening) isEnough(opts ShapeOptions) bool {
 	first := o.sample[0]
 	switch {
 	case opts.AnyObjects:
-		isSettled := len(o.sample) > 1 || o.ends[0] <= shortObject && !first.mainList().IsFull() // A wrapper is the only object.
-		return o.sample.IsFull() || opts.Slow && isSettled
+		mayBeWrapper := len(o.sample) == 1 && (o.ends[0] > shortObject || first.mainList().IsFull()) // A wrapper is the only object.
+		return o.sample.IsFull() || (opts.Slow && !mayBeWrapper)
 	case first.isRecord(), first.isEtcdResponse(), first.isConsulEntry() && o.startsWith('['):
 		return true
 	}
 	mayBeSingle := len(o.sample) == 1 && !first.resemblesRecord() && o.startsWith('{')
-	return o.hasRecord && (o.sample.IsFull() || opts.Slow && !mayBeSingle)
+	stopsEarly := opts.Slow && !mayBeSingle
+	return o.hasRecord && (o.sample.IsFull() || stopsEarly)
 }
 
 // isIntact reports whether no error has cut the sample short.

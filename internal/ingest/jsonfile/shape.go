@@ -147,7 +147,9 @@ func chooseFraming(o *opening, opts ShapeOptions) (framing Framing, mayBeLines b
 		return InStream, true
 	case o.isPartial && opts.AnyObjects: // It may be a wrapper. A stream fails at it without reading to its end.
 		return InStream, !isDocument && o.startsWith('{') && !spansLines(o.text())
-	case len(o.sample) == 0 && (isDocument || o.isPartial && spansLines(o.text())):
+	case len(o.sample) == 0 && isDocument:
+		return InStream, mayBeRecords
+	case len(o.sample) == 0 && o.isPartial && spansLines(o.text()):
 		return InStream, mayBeRecords
 	case len(o.sample) == 0:
 		return InLines, true

@@ -82,8 +82,11 @@ func (m *Memory) Size() int64 { return m.all.Size() }
 // limit passed to New expires. If r already holds memory, it waits at most StallPatience, because two such
 // callers could deadlock, and it does not wait at all if its last wait has just failed.
 func (m *Memory) Take(ctx context.Context, r *Room, n int) bool {
-	if ok := m.TryTake(r, n); ok || r.taken > 0 && time.Since(r.failed) < m.patience {
-		return ok
+	if m.TryTake(r, n) {
+		return true
+	}
+	if r.taken > 0 && time.Since(r.failed) < m.patience {
+		return false
 	}
 	r.Conn.Queue(true)
 	defer r.Conn.Queue(false)

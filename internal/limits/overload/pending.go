@@ -114,7 +114,7 @@ func (q *pendingQueue) detectFlood(now time.Time) {
 	long := len(q.waiting) > 0 && now.Sub(q.waiting[0].since) >= longPending
 	growing := float64(q.arrived) > q.departures.served*3/2
 	leaving := q.departures.areMany() && q.departures.left > q.departures.served/4
-	q.flooded = leaving || long && growing
+	q.flooded = leaving || (long && growing)
 	if long || q.flooded {
 		q.gate.delayedAt.Store(now.UnixNano())
 	}

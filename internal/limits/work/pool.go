@@ -259,7 +259,11 @@ func (l *Lease) grow(bytes int, overtake bool) bool {
 	p := l.pool
 	p.mu.Lock()
 	more := bytes - l.bytes
-	ok := more <= 0 || (overtake || l.bytes > 0 || p.next(l.class) < 0) && p.fits(l.class, more)
+	ok := more <= 0
+	if !ok {
+		hasTurn := overtake || l.bytes > 0 || p.next(l.class) < 0
+		ok = hasTurn && p.fits(l.class, more)
+	}
 	if ok && more > 0 {
 		l.resize(bytes)
 	}

@@ -33,7 +33,7 @@ func (a *alarm) set(t time.Time) error {
 	}
 	a.wanted = t
 	switch {
-	case t.IsZero() || !a.armed.After(t) && a.armed.After(a.made):
+	case t.IsZero(), a.armed.After(a.made) && !a.armed.After(t):
 		return nil // The socket's deadline is already early enough.
 	case t.After(a.made) && !a.armed.IsZero() && !a.armed.After(a.made):
 		return a.rearm(time.Now()) // Replace the past deadline with which net/http interrupted a read.

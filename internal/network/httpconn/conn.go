@@ -364,7 +364,9 @@ func (c *Conn) send(p []byte) (sent int, err error) {
 		if n >= minProgressBytes {
 			c.lastProgress.Store(0)
 		}
-		if err == nil && sent == len(p) || err != nil && !c.writing.tooEarly(err) {
+		finished := err == nil && sent == len(p)
+		failed := err != nil && !c.writing.tooEarly(err)
+		if finished || failed {
 			return sent, err
 		}
 	}

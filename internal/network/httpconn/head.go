@@ -20,7 +20,7 @@ const (
 
 // keep saves p if it belongs to the headers of a request whose start was seen.
 func (c *Conn) keep(p []byte) {
-	if c.stage == waiting || c.stage == heading && len(c.head) > 0 {
+	if c.stage == waiting || (c.stage == heading && len(c.head) > 0) {
 		c.head = append(c.head, p...)
 	}
 }

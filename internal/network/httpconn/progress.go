@@ -69,7 +69,7 @@ func (c *Conn) Stalled(since time.Time) bool {
 	if c.queued.Load() && socket.Of(c.Conn).GivenUp() {
 		return true
 	}
-	keeps := c.writes.Load() > 0 || c.held.Load() > 0 && c.reads.Load() > 0
+	keeps := c.writes.Load() > 0 || (c.held.Load() > 0 && c.reads.Load() > 0)
 	return keeps && c.idleSince() < since.UnixNano()
 }
 

@@ -23,7 +23,9 @@ func AppendDouble(dst []byte, f float64) []byte {
 	mantissa, suffix, _ := bytes.Cut(strconv.AppendFloat(space[:0], f, 'e', -1, 64), []byte("e"))
 	exponent, _ := strconv.Atoi(string(suffix))
 	lastDigit := exponent - max(0, len(mantissa)-len("1.")) // its power of ten
-	if -7 < lastDigit && lastDigit < 8 || -4 < exponent && exponent < 4 {
+	needsFewZeros := -7 < lastDigit && lastDigit < 8
+	hasSmallExponent := -4 < exponent && exponent < 4
+	if needsFewZeros || hasSmallExponent {
 		return strconv.AppendFloat(dst, f, 'f', -1, 64)
 	}
 	dst = append(append(dst, mantissa...), 'e', suffix[0])

@@ -309,7 +309,7 @@ func (r *Reader) inline() ([][]byte, error) {
 	end := bytes.IndexByte(rest[r.at:], '\n')
 	if end < 0 {
 		r.at = len(rest)
-		if r.at > maxLine || r.Unauthenticated && r.at >= unauthenticatedBytes {
+		if r.at > maxLine || (r.Unauthenticated && r.at >= unauthenticatedBytes) {
 			return nil, protocolError("too big inline request")
 		}
 		return nil, nil
@@ -342,7 +342,8 @@ func splitArgs(line []byte) (args [][]byte, ok bool) {
 				continue
 			}
 			arg, line, ok = unquote(arg, line, c)
-			if !ok || len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
+			textFollowsQuote := len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0
+			if !ok || textFollowsQuote {
 				return nil, false
 			}
 		}

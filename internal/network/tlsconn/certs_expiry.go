@@ -17,7 +17,7 @@ func (f CertFiles) CAExpiry() (time.Time, error) {
 		}
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 			cert, err := x509.ParseCertificate(block.Bytes)
-			if err != nil || file != f.CA && !cert.IsCA {
+			if err != nil || (file != f.CA && !cert.IsCA) {
 				continue // a key or the leaf; version 1 roots have no CA flag
 			}
 			if first.IsZero() || cert.NotAfter.Before(first) {

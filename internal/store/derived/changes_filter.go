@@ -20,7 +20,7 @@ type Filter struct {
 
 // Selects reports whether an entry passes the filter.
 func (f Filter) Selects(e *kv.Entry) bool {
-	return e.Version.Time >= f.Since || f.OrVolatile && Volatile(e)
+	return e.Version.Time >= f.Since || (f.OrVolatile && Volatile(e))
 }
 
 const (

@@ -107,7 +107,10 @@ func (e *Evidence) followsCall() bool {
 		return slices.ContainsFunc(e.Claims, func(c Claim) bool { return c.Cluster == e.Call.Cluster })
 	}
 	missesCaller := slices.ContainsFunc(e.Missing, func(m Missing) bool { return m.Name == e.Call.Name })
-	return e.Seedless || missesCaller || e.SeedAddrs > 0 && e.majority(Offering)
+	if e.Seedless || missesCaller {
+		return true
+	}
+	return e.SeedAddrs > 0 && e.majority(Offering)
 }
 
 // prohibition applies rule 3, and returns what forbids a new cluster however many nodes agree to it.

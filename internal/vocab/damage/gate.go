@@ -57,7 +57,8 @@ func (g *Gate) load() map[int]closure {
 // Check returns ErrPartition unless a partition may be used under ctx.
 func (g *Gate) Check(ctx context.Context, partition int) error {
 	c, closed := g.load()[partition]
-	if !closed || c.emptied && ctx.Value(repairKey{}) != nil {
+	isRepair := c.emptied && ctx.Value(repairKey{}) != nil
+	if !closed || isRepair {
 		return nil
 	}
 	return Errorf("partition %d is unavailable on this replica because %s is damaged: see thunderdb status", partition, c.file)

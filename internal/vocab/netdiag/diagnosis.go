@@ -41,7 +41,8 @@ func Diagnose(faults []Fault) []Diagnosis {
 	unreachable := map[string]bool{}
 	for _, kind := range kinds {
 		left := slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
-			return f.Kind != kind || unreachable[f.To] && kind != LargePackets
+			isSymptom := unreachable[f.To] && kind != LargePackets
+			return f.Kind != kind || isSymptom
 		})
 		slices.SortStableFunc(left, func(a, b Fault) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
 		for len(left) > 0 {

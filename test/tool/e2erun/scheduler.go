@@ -35,7 +35,8 @@ func (s scheduler) runAll(ctx context.Context, waiting []test, done func(result)
 	hasSpareCPU := false
 	for {
 		canStart := len(waiting) > 0 && ctx.Err() == nil
-		fits := running < s.cpus || hasSpareCPU && running < maxTestsPerCPU*s.cpus
+		mayOversubscribe := hasSpareCPU && running < maxTestsPerCPU*s.cpus
+		fits := running < s.cpus || mayOversubscribe
 		if canStart && fits {
 			next := waiting[0]
 			waiting = waiting[1:]

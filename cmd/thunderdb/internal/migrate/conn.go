@@ -46,7 +46,8 @@ func (e replyError) unavailable() bool {
 
 // forbidsCommand reports whether the command is unknown or not permitted, whatever its keys.
 func (e replyError) forbidsCommand() bool {
-	return e.has("ERR unknown command") || e.has("NOPERM") && strings.Contains(string(e), "to run the")
+	isDenied := e.has("NOPERM") && strings.Contains(string(e), "to run the")
+	return e.has("ERR unknown command") || isDenied
 }
 
 // reply is an array, or the text of any other reply.
@@ -157,7 +158,8 @@ func (c *conn) do(args ...string) (reply, error) {
 // header reads the first line of a reply. n is its integer or length, and negative for null.
 func (c *conn) header() (kind byte, n int64, err error) {
 	line, err := c.in.ReadSlice('\n')
-	if errors.Is(err, bufio.ErrBufferFull) || err == nil && len(line) < len("+\r\n") {
+	isTooShort := err == nil && len(line) < len("+\r\n")
+	if errors.Is(err, bufio.ErrBufferFull) || isTooShort {
 		err = errNotRESP
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ func (f *Follower) preflight(ctx context.Context) error {
 	}
 	// An import can wait for its own source, but a new address must prove that it has the same data.
 	layout, masters, err := f.survey(ctx)
-	if permanent(err) || err != nil && !sameURL {
+	if permanent(err) || (err != nil && !sameURL) {
 		return err
 	}
 	sameDatabases := selectedDatabase(s[fieldSource]) == selectedDatabase(sourceName(f.source))

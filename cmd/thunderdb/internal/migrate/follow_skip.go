@@ -66,7 +66,7 @@ func (l *skipList) forget(ctx context.Context, db int) error {
 	p := l.plan()
 	for id := range l.lines {
 		in := func(db int) bool { return strings.HasPrefix(id, itoa(db)+" ") }
-		if in(db) || db == namespace.All && !in(libraries) {
+		if in(db) || (db == namespace.All && !in(libraries)) {
 			p.unlist(id)
 		}
 	}
@@ -141,7 +141,7 @@ func (p *plan) unskip(keys []key) {
 // add adds a unit's ops, or skips the keys that it writes.
 func (p *plan) add(u *unit) {
 	refusal := u.refusal
-	lacksInput := slices.ContainsFunc(u.inputs, p.skipped) || u.patterns && p.anySkipped()
+	lacksInput := slices.ContainsFunc(u.inputs, p.skipped) || (u.patterns && p.anySkipped())
 	if refusal == nil && lacksInput {
 		refusal = errSkippedInput
 	}

@@ -176,7 +176,8 @@ func comparableExpiry(at int64) int64 {
 func (v *verifier) readSource(ctx context.Context, inventory *Inventory, pass int) error {
 	return inventory.Each(ctx, func(item *rdb.Item) error {
 		d := digest{Type: item.Value.Type, Expires: comparableExpiry(item.Expires)}
-		if item.Kind != rdb.Key || d.Expires != 0 && d.Expires <= v.began {
+		hasExpired := d.Expires != 0 && d.Expires <= v.began
+		if item.Kind != rdb.Key || hasExpired {
 			return nil
 		}
 		err := item.Value.Read(func(e collection.Element) error {

@@ -85,7 +85,8 @@ func (w *recordWriter) keepAlive(now time.Time) error {
 
 func (w *recordWriter) add(e collection.Element) (err error) {
 	size := len(e.Name) + len(e.Value)
-	if len(w.pending) == partElements || len(w.pending) > 0 && w.bytes+size > partBytes {
+	wouldOverflow := len(w.pending) > 0 && w.bytes+size > partBytes
+	if len(w.pending) == partElements || wouldOverflow {
 		err = w.send(true)
 	}
 	w.pending, w.bytes = append(w.pending, e), w.bytes+size

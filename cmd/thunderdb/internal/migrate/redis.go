@@ -180,7 +180,8 @@ func (inv *Inventory) addServer(c *conn, addr string) error {
 	for db := first; db <= last; db++ {
 		err := c.selectDB(db)
 		if refusal, refused := errors.AsType[replyError](err); refused && db > first {
-			if refusal.has("ERR") || len(inv.slots) > 0 && refusal.has("NOPERM") {
+			isDeniedByCluster := len(inv.slots) > 0 && refusal.has("NOPERM")
+			if refusal.has("ERR") || isDeniedByCluster {
 				break
 			}
 			err = fmt.Errorf("%w; to import only database 0, end the URL with /0", err)

@@ -49,7 +49,7 @@ func (s *shard) load() float64 {
 // record may still not fit. It returns nil if the limit allows no page.
 func (s *shard) pageFor(h hash, size int) *page {
 	pages := len(s.pages)
-	crowded := pages == 0 || !s.pages[h.page(pages)].fits(size) && s.load() >= growLoad
+	crowded := pages == 0 || (!s.pages[h.page(pages)].fits(size) && s.load() >= growLoad)
 	if limit := int(s.table.shardPages.Load()); crowded && pages < limit {
 		s.resize(min(limit, pages+1+pages/3))
 	}

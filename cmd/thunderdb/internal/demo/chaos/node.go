@@ -25,7 +25,10 @@ func (w *Workload) pick(now time.Time) *node {
 	for i := range w.nodes {
 		n := w.nodes[(turn+i)%len(w.nodes)]
 		avoidUntil := n.avoidUntil.Load()
-		if avoidUntil == 0 || avoidUntil < now.UnixNano() && n.avoidUntil.CompareAndSwap(avoidUntil, now.Add(tryFor+avoidFor).UnixNano()) {
+		if avoidUntil == 0 {
+			return n
+		}
+		if avoidUntil < now.UnixNano() && n.avoidUntil.CompareAndSwap(avoidUntil, now.Add(tryFor+avoidFor).UnixNano()) {
 			return n
 		}
 	}

@@ -67,7 +67,7 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 }
 
 // Failed reports whether a write was lost or the bank's total was ever wrong.
-func (v *Verdict) Failed() bool { return v.Lost > 0 || v.Bank != nil && v.Bank.Wrong > 0 }
+func (v *Verdict) Failed() bool { return v.Lost > 0 || (v.Bank != nil && v.Bank.Wrong > 0) }
 
 // Print writes the verdict to w as human-readable text.
 func (v *Verdict) Print(w io.Writer) error {
