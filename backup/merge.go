@@ -63,10 +63,12 @@ func (s *sorted) next(ctx context.Context) error {
 		r := &s.now
 		continues := r.continues(&previous)
 		if previous.more && !continues {
-			s.found.keys[previous.key], s.found.incomplete[keyIn{s.from, previous.key}] = true, true
+			s.found.keys[previous.key] = true
+			s.found.incomplete[keyIn{s.from, previous.key}] = true
 		}
 		if previous.ordered() && r.ordered() && previous.compare(r) > 0 {
-			s.found.misplaced[lineIn{s.from, s.number - 1}], s.found.misplaced[lineIn{s.from, s.number}] = true, true
+			s.found.misplaced[lineIn{s.from, s.number - 1}] = true
+			s.found.misplaced[lineIn{s.from, s.number}] = true
 		}
 		switch {
 		case s.ended:
@@ -78,7 +80,8 @@ func (s *sorted) next(ctx context.Context) error {
 			continue
 		case continues:
 		case r.part > 1:
-			s.found.keys[r.key], s.found.incomplete[keyIn{s.from, r.key}] = true, true
+			s.found.keys[r.key] = true
+			s.found.incomplete[keyIn{s.from, r.key}] = true
 		case !r.ordered(), s.last.line != nil && s.last.compare(r) >= 0:
 			s.found.keys[r.key] = true
 		default:
@@ -176,13 +179,17 @@ func (x *irregular) read(ctx context.Context, b *Backup, misplaced bool, seen ma
 		case r.now.invalid != nil, !x.keys[key], x.misplaced[lineIn{b, r.number}] != misplaced:
 			taken = false
 		case seen[key] == b && !x.incomplete[keyIn{b, key}]:
-			taken, invalid = false, errRepeated
+			taken = false
+			invalid = errRepeated
 		case seen[key] != nil:
 			taken = false
 		case x.incomplete[keyIn{b, key}]:
-			seen[key], taken, invalid = b, false, errParts
+			seen[key] = b
+			taken = false
+			invalid = errParts
 		default:
-			seen[key], taken = b, true
+			seen[key] = b
+			taken = true
 		}
 		if invalid != nil {
 			invalid = fmt.Errorf("backup %s: key %q: %w", b.Name, namespace.ClientKey([]byte(r.now.key)), invalid)

@@ -17,7 +17,8 @@ func (s *Schedule) Err() error {
 	if s.started.IsZero() {
 		return nil
 	}
-	node, age := cmp.Or(s.state.Node, s.Node), time.Since(cmp.Or(s.state.Last, s.started))
+	node := cmp.Or(s.state.Node, s.Node)
+	age := time.Since(cmp.Or(s.state.Last, s.started))
 	running := ""
 	if s.step.Name != "" {
 		running = fmt.Sprintf(" (%s)", s.step)

@@ -61,7 +61,8 @@ func openS3(text string) (Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("s3://%s: %w", text, err)
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	return &s3{client, endpoint, bucket, prefix, timelimit.Of(stallTimeout)}, nil

@@ -217,7 +217,8 @@ func (s *Schedule) saveIfDue(ctx context.Context) (b *Backup, taken bool, err er
 	if err != nil {
 		return nil, false, err
 	}
-	if b = latest(known); b != nil {
+	b = latest(known)
+	if b != nil {
 		s.set(func(state *State) { state.Last = b.Began })
 		damaged := saving.checkKnownDamage(b) != nil
 		urgent := damaged && b.After != "" // A target that damages every backup must not get a full one at each retry.

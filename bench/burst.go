@@ -60,7 +60,8 @@ func burstRows(program string) (rows []burstRow) {
 // burstCommand measures how servers with a CPU quota get through a burst of requests. Each row has its own
 // cluster and its own generator process, so that rows do not share a limit on file descriptors.
 func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
-	program, docs := programFlag(flags), docsFlag(flags)
+	program := programFlag(flags)
+	docs := docsFlag(flags)
 	only := flags.String("only", "", "a `regexp` that selects rows, such as \"MSET, per request\"")
 	atOnce := flags.Int("parallel", 3, "rows that run at once")
 	repeats := flags.Bool("repeat", false, "if a row's generator was the limit, measure it once more, alone")

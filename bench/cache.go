@@ -30,7 +30,8 @@ func cacheCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	flags.Float64Var(&load.skew, "skew", 0.9, "Zipf exponent, other than 1")
 	return func(ctx context.Context, r *report) error {
 		load.keys = 10 * *capacity * mib / load.value
-		cells, resident := []string{fmt.Sprintf("%d × %d MiB | %d B", *nodes, *capacity, load.value)}, 0
+		cells := []string{fmt.Sprintf("%d × %d MiB | %d B", *nodes, *capacity, load.value)}
+		resident := 0
 		for _, s := range []*system{
 			thunderdb(*program, "cache", *nodes, 3, "--max-memory", fmt.Sprint(*capacity, "MiB"), "--eviction", *policy, "--redis-per-key"),
 			redisServer("cache", "--maxmemory-policy", *policy),
@@ -61,10 +62,13 @@ func cacheCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 // the last third.
 func (l *cacheLoad) run(ctx context.Context, c *cluster, conn *respClient) (hitRate float64, resident int, err error) {
 	const phases, measured, pipeline = 30, 10, 200
-	random, batches, missed := rand.New(rand.NewPCG(1, 2)), l.keys/phases/pipeline, 0
+	random := rand.New(rand.NewPCG(1, 2))
+	batches := l.keys / phases / pipeline
+	missed := 0
 	for phase := range phases {
 		if phase == phases-measured {
-			missed, resident = 0, 0
+			missed = 0
+			resident = 0
 		}
 		for range batches {
 			misses, err := l.read(conn, each(make([]any, pipeline), func(any) any { return l.key(random) }))
@@ -90,7 +94,8 @@ func (l *cacheLoad) key(random *rand.Rand) string {
 
 func (l *cacheLoad) read(conn *respClient, keys []any) (misses int, err error) {
 	found, err := redis.Values(conn.Do("MGET", keys...))
-	set, value := args{"MSET"}, make([]byte, l.value)
+	set := args{"MSET"}
+	value := make([]byte, l.value)
 	for i := range found {
 		if found[i] == nil {
 			set = append(set, keys[i], value)

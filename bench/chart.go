@@ -52,7 +52,8 @@ type series struct {
 func (c *chart) curve(column, row int, title, xUnit string, xs []float64, lines ...series) {
 	const width, height = 180, 120
 	const maxDots = 20 // More would hide the line.
-	left, bottom := float64(240*column+40), float64(190*row+150)
+	left := float64(240*column + 40)
+	bottom := float64(190*row + 150)
 	c.text(left+width/2, bottom-height-12, 11, "middle", title)
 	c.text(left+width/2, bottom+27, 10, "middle", xUnit)
 	right := axis(xs, func(at float64, label string) { c.text(left+at*width, bottom+13, 9, "middle", label) })

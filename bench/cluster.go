@@ -158,7 +158,8 @@ func (c *cluster) usage() (cpu float64, resident int, err error) {
 		if err != nil {
 			return 0, 0, err
 		}
-		cpu, resident = cpu+stat.CPUTime(), max(resident, stat.ResidentMemory())
+		cpu += stat.CPUTime()
+		resident = max(resident, stat.ResidentMemory())
 	}
 	return cpu, resident, nil
 }

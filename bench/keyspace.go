@@ -23,7 +23,8 @@ import (
 // keyspaceCommand measures how listing, counting, flushing and loading depend on the number of keys.
 // It checks each answer.
 func keyspaceCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
-	program, docs := programFlag(flags), docsFlag(flags)
+	program := programFlag(flags)
+	docs := docsFlag(flags)
 	sizes := flags.IntSlice("keys", []int{million, 10 * million}, "the numbers of keys; the smallest is also the size of a load")
 	return func(ctx context.Context, r *report) error {
 		k := keyspace{step: slices.Min(*sizes), cells: map[string][]string{}}
@@ -122,7 +123,8 @@ func (k *keyspace) measure(ctx context.Context, c *cluster, conn *respClient, si
 		{"`SCAN 0 COUNT 10`", 51, scanned, scan},
 		{loadRow, 1, 0, func() (int, error) { return 0, k.load(ctx, db, k.step) }},
 		{"`FLUSHALL`, then `DBSIZE`", 1, 0, func() (left int, err error) {
-			if k.keys, err = 0, conn.pipeline(args{"FLUSHALL"}); err != nil {
+			k.keys = 0
+			if err := conn.pipeline(args{"FLUSHALL"}); err != nil {
 				return 0, err
 			}
 			return dbSize()

@@ -27,7 +27,8 @@ var commandKeys = keys(20_000)
 
 // keys returns keys of 36 bytes that look like random UUIDs. They are the same in each run.
 func keys(count int) []string {
-	all, rnd := make([]string, count), rand.New(rand.NewPCG(1, 2))
+	all := make([]string, count)
+	rnd := rand.New(rand.NewPCG(1, 2))
 	for i := range all {
 		all[i] = fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", rnd.Uint32(), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.Int64N(1<<48))
 	}
@@ -215,7 +216,8 @@ func (c *cluster) runTurn(ctx context.Context, shares [][]string, w workload, le
 			return err
 		}
 		var rate, calls float64
-		buffers, depth := make([]string, w.clients*w.depth), float64(w.depth)
+		buffers := make([]string, w.clients*w.depth)
+		depth := float64(w.depth)
 		cpu, err := c.cpuDuring(func() (err error) {
 			rate, calls, err = repeat(ctx, w.clients, length, func(i int) error {
 				asked := buffers[i*w.depth:][:w.depth]
@@ -229,7 +231,8 @@ func (c *cluster) runTurn(ctx context.Context, shares [][]string, w workload, le
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.name, err)
 		}
-		t.rates, t.micros = append(t.rates, rate*depth/1000), append(t.micros, cpu*1e6/calls/depth)
+		t.rates = append(t.rates, rate*depth/1000)
+		t.micros = append(t.micros, cpu*1e6/calls/depth)
 		t.requests += calls * depth
 		return nil
 	})

@@ -93,7 +93,8 @@ func (r *report) row(name string, cells ...string) {
 func (r *report) save(docs, page string) error {
 	defer r.text.Reset()
 	defer clear(r.images)
-	begin, end := "<!-- a run"+r.section+" writes from here -->\n", "<!-- to here -->\n"
+	begin := "<!-- a run" + r.section + " writes from here -->\n"
+	end := "<!-- to here -->\n"
 	if docs == "" {
 		return nil
 	}

@@ -58,7 +58,8 @@ func (l tripLayout) systems(program string) []*system {
 
 // roundtripsCommand counts the serial round trips and fsyncs of requests, by making them much longer than all else.
 func roundtripsCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
-	program, docs := programFlag(flags), docsFlag(flags)
+	program := programFlag(flags)
+	docs := docsFlag(flags)
 	only := flags.String("only", "", "a `regexp` that selects rows")
 	delay := flags.Duration("delay", 40*time.Millisecond, "the time of a round trip or an fsync")
 	return func(ctx context.Context, r *report) error {
@@ -194,7 +195,8 @@ func reportTrips(r *report, sides []*tripSide) {
 	}
 	r.table("", "", "ThunderDB, one client", "etcd, one client", "ThunderDB, 100 clients", "etcd, 100 clients")
 	for pair := range slices.Chunk(sides, 2) {
-		ours, theirs := pair[0], pair[1]
+		ours := pair[0]
+		theirs := pair[1]
 		for _, w := range ours.layout.workloads {
 			r.row(ours.layout.title(w), cell(ours.alone[w]), cell(theirs.alone[w]), cell(ours.loaded[w]), cell(theirs.loaded[w]))
 		}

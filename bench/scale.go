@@ -35,7 +35,8 @@ var scaleFigures = []struct {
 
 // scaleCommand measures clusters of 5 to 100 nodes on this machine.
 func scaleCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
-	sizes, docs := flags.IntSlice("nodes", []int{5, 10, 20, 40, 70, 100}, "the sizes of the clusters"), docsFlag(flags)
+	sizes := flags.IntSlice("nodes", []int{5, 10, 20, 40, 70, 100}, "the sizes of the clusters")
+	docs := docsFlag(flags)
 	profiles := flags.String("profiles", "", "a `directory` for CPU profiles of the joins")
 	return func(ctx context.Context, r *report) error {
 		switch {
@@ -129,7 +130,8 @@ func (f *fleet) statusLatency(ctx context.Context) (float64, error) {
 
 // detectFailure isolates the last node, and returns the time until all observers report it as down.
 func (f *fleet) detectFailure(ctx context.Context) (time.Duration, error) {
-	last, began := len(f.nodes)-1, time.Now()
+	last := len(f.nodes) - 1
+	began := time.Now()
 	err := f.hostOf(last).Call("Host.Isolate", f.nodes[last].Name, nil)
 	down := func(m thunder.Member) bool { return m.Name == f.nodes[last].Name && m.Status == "down" }
 	for i := 0; i < observers && err == nil; i++ {

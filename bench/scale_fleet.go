@@ -61,7 +61,8 @@ func (f *fleet) startHost(ctx context.Context) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	f.processes, f.hosts = append(f.processes, cmd), append(f.hosts, rpc.NewClient(pipes{out, in}))
+	f.processes = append(f.processes, cmd)
+	f.hosts = append(f.hosts, rpc.NewClient(pipes{out, in}))
 	return nil
 }
 

@@ -35,7 +35,8 @@ type scaleout struct {
 
 func scaleoutCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var s scaleout
-	program, docs := programFlag(flags), docsFlag(flags)
+	program := programFlag(flags)
+	docs := docsFlag(flags)
 	flags.IntSliceVar(&s.sizes, "nodes", []int{3, 6, 12}, "cluster sizes; growth is relative to the first")
 	flags.Float64Var(&s.quota, "quota", 0.07, "each node's fraction of a CPU")
 	flags.IntVar(&s.rounds, "rounds", 5, "measurements per figure")

@@ -45,7 +45,8 @@ func withTwoCPUs(ctx context.Context, use func(nodeCPU string) error) error {
 	if len(cpus) < 2 {
 		return errors.New("the clients and the nodes need a CPU each, but only one is available")
 	}
-	clientCPU, nodeCPU := strconv.Itoa(cpus[0]), strconv.Itoa(cpus[len(cpus)-1])
+	clientCPU := strconv.Itoa(cpus[0])
+	nodeCPU := strconv.Itoa(cpus[len(cpus)-1])
 	runtime.GOMAXPROCS(1)
 	if err := pin(ctx, os.Getpid(), clientCPU); err != nil {
 		return err
@@ -95,7 +96,8 @@ func whilePolling(do func() error) error {
 	}
 	for i := range readers {
 		// The wrappers hide the files' types, with which io.Copy would use splice(2).
-		to, from := struct{ io.Writer }{writers[1-i]}, struct{ io.Reader }{readers[i]}
+		to := struct{ io.Writer }{writers[1-i]}
+		from := struct{ io.Reader }{readers[i]}
 		passing.Go(func() { _, _ = io.Copy(to, from) }) // It ends when the pipes are closed.
 	}
 	if _, err := writers[0].Write([]byte{0}); err != nil {

@@ -61,7 +61,8 @@ type capacity struct {
 
 // add records a turn. Idle use is subtracted, because it would be negligible on a whole CPU.
 func (c *capacity) add(a activity, idle float64) {
-	idleCPU, busiest := idle*a.seconds, slices.Max(a.cpu)
+	idleCPU := idle * a.seconds
+	busiest := slices.Max(a.cpu)
 	c.rates = append(c.rates, a.requests/(busiest-idleCPU)/1000)
 	c.busiest = append(c.busiest, busiest/a.seconds)
 }

@@ -24,7 +24,8 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var s shareRun
 	all := shareWorkloads()
 	names := each(all, func(w shareWorkload) string { return w.name })
-	program, docs := programFlag(flags), docsFlag(flags)
+	program := programFlag(flags)
+	docs := docsFlag(flags)
 	chosen := flags.StringSlice("workloads", names, "the workloads to run")
 	sizes := flags.IntSlice("nodes", []int{3, 6, 9}, "cluster sizes")
 	flags.IntVar(&s.clientsPerNode, "clients", 64, "connections per node")
@@ -99,7 +100,8 @@ func (s *shareRun) measure(ctx context.Context, c *cluster, w shareWorkload, int
 		var total, busiest float64
 		for i := range after {
 			micros := (after[i] - before[i]) * 1e6 / calls
-			total, busiest = total+micros, max(busiest, micros)
+			total += micros
+			busiest = max(busiest, micros)
 		}
 		into.total = append(into.total, total)
 		into.busiest = append(into.busiest, busiest)

@@ -67,7 +67,8 @@ func queuedJob(queues int) func(*respClient) error {
 	add := redis.NewScript(2, `redis.call('LPUSH', KEYS[1], ARGV[1]) return redis.call('HSET', KEYS[2], 'data', ARGV[1])`)
 	acknowledge := redis.NewScript(2, `return redis.call('LREM', KEYS[1], -1, ARGV[1]) + redis.call('DEL', KEYS[2])`)
 	return func(conn *respClient) error {
-		queue, id := fmt.Sprintf("{q%d}:", rand.IntN(queues)), strconv.FormatUint(rand.Uint64(), 36)
+		queue := fmt.Sprintf("{q%d}:", rand.IntN(queues))
+		id := strconv.FormatUint(rand.Uint64(), 36)
 		if err := expect(int64(1))(add.Do(conn, queue+"wait", queue+"job:"+id, id)); err != nil {
 			return fmt.Errorf("add a job: %w", err)
 		}

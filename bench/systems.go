@@ -122,7 +122,8 @@ func overHTTP(program string) *system {
 
 func ownerRouted(program string) *system {
 	s := thunderdb(program, "RF=1, owner-routed", 3, 1)
-	s.dial, s.load = atOwner(dialRedis), loadByPipeline
+	s.dial = atOwner(dialRedis)
+	s.load = loadByPipeline
 	return s
 }
 

@@ -87,7 +87,8 @@ func (r *exportReader) readLine() {
 		r.err = io.EOF
 	case !r.midLine && err == nil && bytes.HasPrefix(line, []byte(errorMarker)):
 		var doc struct{ Error Problem }
-		if r.err = json.Unmarshal(line, &doc); r.err == nil {
+		r.err = json.Unmarshal(line, &doc)
+		if r.err == nil {
 			r.err = &doc.Error
 		}
 	case !r.midLine && string(line) == "\n": // a heartbeat

@@ -56,7 +56,8 @@ func (p *importParts) run(ctx context.Context, input *upload) error {
 	}()
 	for more := true; more; {
 		var lines []byte
-		if lines, more = gather(chunks); !more && readErr != nil && len(lines) == 0 {
+		lines, more = gather(chunks)
+		if !more && readErr != nil && len(lines) == 0 {
 			break
 		}
 		// Even empty input is sent, so that a wrong address or token is an error.
@@ -91,7 +92,9 @@ func (p *importParts) followParts(lines []byte) {
 	if rec := partOf(first); rec.Part <= 1 || rec.RawKey() != p.open.RawKey() || rec.DB != p.open.DB {
 		p.rejectUnfinished()
 	}
-	if p.open, p.unfinished = partOf(lines[bytes.LastIndexByte(lines, '\n')+1:]), 0; p.open.More {
+	p.open = partOf(lines[bytes.LastIndexByte(lines, '\n')+1:])
+	p.unfinished = 0
+	if p.open.More {
 		p.unfinished = p.sent + 1 + int64(bytes.Count(lines, []byte("\n")))
 	}
 }
@@ -169,7 +172,8 @@ func (p *importParts) send(ctx context.Context, lines []byte) error {
 		p.followParts(part)
 		p.sent += count
 		p.progress.relay(BulkLine{})
-		if lines = lines[len(part):]; len(lines) == 0 {
+		lines = lines[len(part):]
+		if len(lines) == 0 {
 			return nil
 		}
 	}

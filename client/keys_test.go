@@ -80,7 +80,8 @@ func TestKeysAsksForNoPageThatNobodyWants(t *testing.T) {
 	})
 	taken := 0
 	for range newClient(t, client.Options{}, addr).Keys(t.Context(), "") {
-		if taken++; taken == 3 {
+		taken++
+		if taken == 3 {
 			break
 		}
 	}

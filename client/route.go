@@ -59,7 +59,8 @@ func (o *router) send(ctx context.Context, r *request, use func(*http.Response) 
 		o.reload()
 		return o.c.sendTo(ctx, o.c.nodes, r, use)
 	}
-	routed, confirmed := *r, false
+	routed := *r
+	confirmed := false
 	var name string
 	name, routed.first = t.owner(r.key)
 	routed.inspect = func(h http.Header) {
@@ -108,7 +109,8 @@ func (o *router) reload() {
 // stop ends the running load, if any, and waits for it.
 func (o *router) stop() {
 	o.mu.Lock()
-	cancel, done := o.cancel, o.done
+	cancel := o.cancel
+	done := o.done
 	o.mu.Unlock()
 	if cancel != nil {
 		cancel()
@@ -118,7 +120,8 @@ func (o *router) stop() {
 
 // load fetches the ring and verifies its members' addresses. It returns nil if that fails.
 func (o *router) load(ctx context.Context) *routes {
-	old, sources := o.current.Load(), o.c.nodes
+	old := o.current.Load()
+	sources := o.c.nodes
 	if old != nil {
 		sources = old.nodes
 	}
@@ -132,7 +135,8 @@ func (o *router) load(ctx context.Context) *routes {
 	var verifying errgroup.Group
 	verifying.SetLimit(maxVerifying)
 	for i, m := range t.ring.Members {
-		if t.members[i] = old.healthy(t.ring.Cluster, m); t.members[i] == nil {
+		t.members[i] = old.healthy(t.ring.Cluster, m)
+		if t.members[i] == nil {
 			verifying.Go(func() error {
 				t.members[i] = o.verify(ctx, t.ring.Cluster, m)
 				return nil

@@ -94,7 +94,9 @@ var (
 // is revoked, or when ctx is done.
 func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		opts, started, stopped := opts, false, false
+		opts := opts
+		started := false
+		stopped := false
 		start := int(c.next.Add(1)-1) % len(c.nodes)
 		var failed failures // since the last event
 		for attempt := 0; ; attempt++ {

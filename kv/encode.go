@@ -52,7 +52,8 @@ func ParseEntry(data []byte) (Entry, error) {
 		return Entry{}, err
 	}
 	e := Entry{Version: version, Deleted: deleted}
-	flags, rest := data[RankSize-1], data[RankSize:]
+	flags := data[RankSize-1]
+	rest := data[RankSize:]
 	if flags&^encodedFlags != 0 {
 		return Entry{}, fmt.Errorf("%w: an entry has unknown flags %#x", ErrCorrupt, flags)
 	}

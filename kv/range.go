@@ -77,7 +77,8 @@ func (rs Ranges) Contains(key []byte) bool {
 // Intersect returns the keys of the set that are in limit. It drops empty ranges.
 func (rs Ranges) Intersect(limit Range) (out Ranges) {
 	for _, r := range rs {
-		if r = r.Intersect(limit); Before(r.Start, r.End) {
+		r = r.Intersect(limit)
+		if Before(r.Start, r.End) {
 			out = append(out, r)
 		}
 	}

@@ -68,7 +68,8 @@ func holderOf(results []client.BatchResult) (Holder, error) {
 	if len(results) != 2 {
 		return Holder{}, errBadResults
 	}
-	owner, counter := &results[0], &results[1]
+	owner := &results[0]
+	counter := &results[1]
 	if err := owner.Err(); err != nil {
 		return Holder{}, err
 	}

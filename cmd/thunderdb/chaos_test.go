@@ -58,7 +58,8 @@ func (l *liar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		var value [20]byte
 		n, _ := r.Body.Read(value[:])
-		if l.writes++; l.forgets == 0 || l.writes%l.forgets != 0 {
+		l.writes++
+		if l.forgets == 0 || l.writes%l.forgets != 0 {
 			l.values[key] = string(value[:n])
 		}
 		if do := l.after[l.writes]; do != nil {

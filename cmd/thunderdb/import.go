@@ -171,7 +171,8 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 	case format == "text", namesContent(format), formatOf(base, format) == formatRDB:
 		return nil, usageError{errors.New("the header, column, template and delimiter flags apply only to --format csv, and the column and template flags also to json")}
 	case formatOf(base, format) == client.NDJSON:
-		if selected = i.layout.forJSON(true); selected.Key == nil {
+		selected = i.layout.forJSON(true)
+		if selected.Key == nil {
 			return nil, usageError{errors.New("the header and delimiter flags apply only to --format csv; in JSON, --value-column needs --key-column or --key-template")}
 		}
 	case format == "":

@@ -48,7 +48,8 @@ node, give several nodes in --addr. See docs/use/locks.md.`,
 		if err := checkLockArgs(cmd, args); err != nil {
 			return usageError{err}
 		}
-		name, command := args[0], args[1:]
+		name := args[0]
+		command := args[1:]
 		switch {
 		case name == "":
 			return usageError{errors.New("NAME is empty; is a shell variable unset?")}

@@ -103,9 +103,11 @@ func headline(s *client.Cluster) string {
 func memberRows(members []client.Member, countsHidden bool) [][]string {
 	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION", "STORE"}}
 	for _, m := range members {
-		keys, bytes := humanize.Comma(m.Keys), bytesOf(m.Bytes)
+		keys := humanize.Comma(m.Keys)
+		bytes := bytesOf(m.Bytes)
 		if countsHidden || !hasCounts(&m) {
-			keys, bytes = "-", "-"
+			keys = "-"
+			bytes = "-"
 		}
 		rows = append(rows, []string{
 			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(m.Held), keys, bytes,

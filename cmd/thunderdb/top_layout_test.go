@@ -102,7 +102,8 @@ func TestTopFitsAnyWindowAndPrintsNoControlCharacters(t *testing.T) {
 		}
 		isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }
 		for _, line := range lines {
-			if line = withoutColors(line); uniseg.StringWidth(line) > w.columns || !utf8.ValidString(line) || strings.ContainsFunc(line, isControl) {
+			line = withoutColors(line)
+			if uniseg.StringWidth(line) > w.columns || !utf8.ValidString(line) || strings.ContainsFunc(line, isControl) {
 				t.Fatalf("line %q", line)
 			}
 		}

@@ -34,7 +34,8 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 	cmd.Flags().BoolVar(&opts.NoValues, "no-values", false, "omit values")
 	cmd.Flags().IntVar(&limit, "limit", 0, "exit after `N` puts and deletes; 0 means no limit")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch opts.Prefix = prefixOf(args); {
+		opts.Prefix = prefixOf(args)
+		switch {
 		case limit < 0:
 			return usageError{errors.New("--limit must not be negative")}
 		case cmd.Flags().Changed("key") && (opts.Key == "" || len(args) > 0):

@@ -20,14 +20,16 @@ const (
 // Evaluate returns the verdict on newest, given the versions or floors that some of a key's
 // replicas have reported. An acknowledged newer write would have left a higher floor on a majority.
 func Evaluate(newest *kv.Entry, reported []kv.Version, replicas int) Verdict {
-	higher, expendable := 0, true
+	higher := 0
+	expendable := true
 	for _, v := range reported {
 		if IsFloor(v) && v.Time >= newest.Version.Time {
 			higher++
 			expendable = expendable && ScopeOf(v).Includes(newest)
 		}
 	}
-	silent, majority := replicas-len(reported), replicas/2+1
+	silent := replicas - len(reported)
+	majority := replicas/2 + 1
 	switch {
 	case higher == 0, higher+silent < majority:
 		return Current

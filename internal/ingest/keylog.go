@@ -62,7 +62,8 @@ func (l *KeyLog) Add(db int, name []byte, continues bool) {
 	if n := len(l.chunks); n == 0 || len(l.chunks[n-1].names)+loggedKeyBytes*len(l.chunks[n-1].keys) >= chunkBytes {
 		if n > 0 {
 			full := &l.chunks[n-1]
-			full.keys, full.names = slices.Clone(full.keys), slices.Clone(full.names) // without spare capacity
+			full.keys = slices.Clone(full.keys) // without spare capacity
+			full.names = slices.Clone(full.names)
 		}
 		l.chunks = append(slices.Delete(l.chunks, 0, max(0, n+1-logChunks)), logChunk{first: l.lines})
 	}
@@ -79,7 +80,8 @@ func (l *KeyLog) Find(line int64) (key LoggedKey, ok bool) {
 	}
 	c := &l.chunks[at]
 	i := sort.Search(len(c.keys), func(i int) bool { return c.first+int64(c.keys[i].line) > line }) - 1
-	k, nameStart := c.keys[i], int32(0)
+	k := c.keys[i]
+	nameStart := int32(0)
 	if i > 0 {
 		nameStart = c.keys[i-1].nameEnd
 	}

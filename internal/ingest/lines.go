@@ -151,7 +151,8 @@ func (l *Lines) fill() {
 	}
 	switch {
 	case l.end == len(l.buf):
-		if l.err = l.resize(2 * len(l.buf)); l.err != nil {
+		l.err = l.resize(2 * len(l.buf))
+		if l.err != nil {
 			return
 		}
 	case len(l.buf) > BufferSize && l.end < BufferSize/2: // The long line has been consumed.

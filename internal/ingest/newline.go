@@ -10,7 +10,8 @@ import (
 // Excel's "CSV (Macintosh)" does. Line breaks inside quotes do not count. A [Table] finds its line endings itself.
 // The IDs under which clusters remember their initial data depend on this function, so it must not change.
 func HasCRLineEnds(head []byte) bool {
-	quoted, found := false, false
+	quoted := false
+	found := false
 	for _, c := range bytes.TrimRight(head, "\r") { // an LF may follow a final CR
 		switch {
 		case c == '"':

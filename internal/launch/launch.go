@@ -28,7 +28,8 @@ func Start(cmd *exec.Cmd, logFile string) error {
 		return err
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	return cmd.Start()
 }
 

@@ -17,9 +17,11 @@ var memoryGroups atomic.Int64
 
 // NewMemoryGroup creates a cgroup with a limit in bytes. That needs root.
 func NewMemoryGroup(limit int) (MemoryGroup, error) {
-	dir, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+	dir := "/sys/fs/cgroup/memory"
+	file := "memory.limit_in_bytes"
 	if _, err := os.Stat(dir); err != nil {
-		dir, file = "/sys/fs/cgroup", "memory.max"
+		dir = "/sys/fs/cgroup"
+		file = "memory.max"
 	}
 	dir = filepath.Join(dir, fmt.Sprintf("thunderdb-%d-%d", os.Getpid(), memoryGroups.Add(1)))
 	if err := os.Mkdir(dir, 0o755); err != nil {

@@ -18,7 +18,8 @@ func (s *suite) testAnyOrder(t *testing.T) {
 		d := newDrawer(rt, s.MaxValue)
 		entries := rapid.SliceOfN(rapid.Custom(d.entry), 1, 40).Draw(rt, "entries")
 		other := append(rapid.Permutation(entries).Draw(rt, "permutation"), entries[:len(entries)/2]...)
-		one, two := s.open(t), s.open(t)
+		one := s.open(t)
+		two := s.open(t)
 		defer one.Close()
 		defer two.Close()
 		for batch := range slices.Chunk(entries, rapid.IntRange(1, 40).Draw(rt, "batch")) {
@@ -38,7 +39,10 @@ func (s *suite) testAnyOrder(t *testing.T) {
 // entries. It covers values, tombstones and an expired entry.
 func (s *suite) testHeld(t *testing.T) {
 	store := s.opened(t)
-	k, lost, dead, expiring := key(1), key(2), key(3), key(4)
+	k := key(1)
+	lost := key(2)
+	dead := key(3)
+	expiring := key(4)
 	expired := write(expiring, 9)
 	expired.Expires = start
 	apply(t, store, write(lost, 9), deletion(dead, 9), expired)
@@ -103,7 +107,8 @@ func (s *suite) testVersions(t *testing.T) {
 	var want []kv.Version
 	for i, newer := range versions[1:] {
 		older := versions[i]
-		up, down := fmt.Appendf(nil, "up-%d", i), fmt.Appendf(nil, "down-%d", i)
+		up := fmt.Appendf(nil, "up-%d", i)
+		down := fmt.Appendf(nil, "down-%d", i)
 		batch = append(batch,
 			kv.Entry{Key: up, Version: older, Value: []byte("old")}, kv.Entry{Key: up, Version: newer, Value: []byte("new")},
 			kv.Entry{Key: down, Version: newer, Value: []byte("new")}, kv.Entry{Key: down, Version: older, Value: []byte("old")})

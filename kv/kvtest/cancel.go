@@ -98,7 +98,8 @@ func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 // really gone.
 func cancelledPurge(ctx context.Context, t *testing.T, store kv.Store, purger kv.Purger) {
 	t.Helper()
-	entries, refs := make([]kv.Entry, 100), make([]kv.Ref, 100)
+	entries := make([]kv.Entry, 100)
+	refs := make([]kv.Ref, 100)
 	for i := range entries {
 		entries[i] = write(key(1000+i), 1)
 		refs[i] = refOf(&entries[i])

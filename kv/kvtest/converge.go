@@ -124,7 +124,8 @@ func writeOrdered(store kv.Store, writer, rounds, keys int) error {
 				return err
 			}
 			for i := range done {
-				k, v := string(batch[i].Key), done[i].Held
+				k := string(batch[i].Key)
+				v := done[i].Held
 				if v.Compare(at(n)) < 0 || v.Compare(seen[k]) < 0 {
 					return fmt.Errorf("%v of %s is held after %v was applied and %v seen", v, k, at(n), seen[k])
 				}

@@ -18,7 +18,8 @@ func (s *suite) testStatsToTheSecond(t *testing.T) {
 	const expires = start + 1500
 	e := write(key(1), 1)
 	e.Expires = expires
-	late, early := write(key(2), 2), write(key(3), 3)
+	late := write(key(2), 2)
+	early := write(key(3), 3)
 	late.Expires = math.MaxInt64
 	early.Expires = 1
 	apply(t, store, e, late, early)
@@ -84,7 +85,8 @@ func (s *suite) testExpireDuringWrites(t *testing.T) {
 			}
 		}
 	})
-	enough, most := s.effort(100, 50), s.effort(100_000, 1000)
+	enough := s.effort(100, 50)
+	most := s.effort(100_000, 1000)
 	for n := 0; (n < enough || int(sweeps.Load()) < enough/2) && n < most && !t.Failed(); n += 2 {
 		if err := replaceExpired(store, n); err != nil {
 			t.Error(err)

@@ -15,7 +15,8 @@ var errStale = errors.New("what stood in errs before")
 
 // getBatch calls GetBatch with result slices that are prefilled with garbage, which the store must overwrite.
 func getBatch(ctx context.Context, getter kv.BatchGetter, keys [][]byte) ([]kv.Entry, []error) {
-	found, errs := make([]kv.Entry, len(keys)), make([]error, len(keys))
+	found := make([]kv.Entry, len(keys))
+	errs := make([]error, len(keys))
 	for i := range errs {
 		found[i] = write([]byte("stale"), 77)
 		errs[i] = errStale

@@ -146,7 +146,8 @@ func (s *suite) check(t *testing.T, prop func(*rapid.T)) {
 	rounds := s.effort(math.MaxInt, slowRounds)
 	failed := false
 	rapid.Check(t, func(rt *rapid.T) {
-		if rounds--; rounds < 0 && !failed {
+		rounds--
+		if rounds < 0 && !failed {
 			return
 		}
 		passed := false
@@ -292,7 +293,8 @@ func (m *machine) checkScans(t *rapid.T) {
 func (m *machine) stats(t *rapid.T) {
 	// Use whole seconds, because Stats is only that accurate.
 	now := start + 1000*rapid.Int64Range(-4, 4).Draw(t, "second")
-	got, want := m.store.(kv.Counter).Stats(now), m.model.stats(now)
+	got := m.store.(kv.Counter).Stats(now)
+	want := m.model.stats(now)
 	if got.Resident < 0 || (got.Resident == 0 && want.Entries > 0) {
 		t.Fatalf("Stats say %d bytes are resident for %d entries", got.Resident, want.Entries)
 	}

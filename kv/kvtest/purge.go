@@ -40,7 +40,8 @@ func (s *suite) testPurge(t *testing.T) {
 			entries := []kv.Entry{e, e}
 			entries[1].Key = append(bytes.Clone(e.Key[:min(len(e.Key), 1000)]), "kept"...)
 			apply(t, store, entries...)
-			stays, beside := refOf(&entries[1]), refOf(&entries[1])
+			stays := refOf(&entries[1])
+			beside := refOf(&entries[1])
 			stays.Version.Time = e.Version.Time + 1 - 2*uint64(i%2)
 			beside.Version.Node = e.Version.Node ^ 1
 			refs = append(refs, stays, refOf(&e), refOf(&e), beside)
@@ -200,7 +201,8 @@ func purgeVisited(t *testing.T, store kv.Store, scanner kv.Scanner, refs []kv.Re
 // another one left, so an entry may disappear only if a purge reported removing it.
 func (s *suite) testPurgeDuringWrites(t *testing.T) {
 	const writers, keys = 3, 3
-	writes, purges := s.effort(300, 60), int64(s.effort(60, 10)) // minimum counts
+	writes := s.effort(300, 60)       // minimum count
+	purges := int64(s.effort(60, 10)) // minimum count
 	store := s.opened(t)
 	var h history
 	var newest [keys]atomic.Int64 // the number of the most recently started write of each key

@@ -66,7 +66,8 @@ func (s *suite) kinds() []kv.Entry {
 	if s.MaxValue > 0 {
 		large = min(large, s.MaxValue)
 	}
-	expiring, expired := write([]byte("expiring"), 1), write([]byte("expired"), 2)
+	expiring := write([]byte("expiring"), 1)
+	expired := write([]byte("expired"), 2)
 	expiring.Expires = start + 10_000
 	expired.Expires = start - 10_000
 	swept := write([]byte("swept"), 3)

@@ -145,7 +145,8 @@ func (s *suite) testScanCancelled(t *testing.T) {
 		}
 		visited := 0
 		err := store.(kv.Scanner).Scan(ctx, 0, nil, func(*kv.Entry) bool {
-			if visited++; visited == last {
+			visited++
+			if visited == last {
 				cancel()
 			}
 			return true
@@ -169,7 +170,8 @@ func (s *suite) testScanDuringClose(t *testing.T) {
 		visited := 0
 		var unexpected error
 		err := store.(kv.Scanner).Scan(context.Background(), 0, nil, func(*kv.Entry) bool {
-			if visited++; visited == last {
+			visited++
+			if visited == last {
 				begun := make(chan struct{})
 				closing.Go(func() {
 					close(begun)

@@ -132,7 +132,8 @@ func (s *suite) scan(t tester, store kv.Scanner, partition int, from []byte, lim
 
 func clone(e *kv.Entry) kv.Entry {
 	c := *e
-	c.Key, c.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+	c.Key = bytes.Clone(e.Key)
+	c.Value = bytes.Clone(e.Value)
 	return c
 }
 

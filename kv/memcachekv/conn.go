@@ -101,7 +101,8 @@ func (c *conn) sendGet(name string, flags ...string) {
 // the item does not exist. The item expires after ttl seconds, or never if ttl is 0. sendPut avoids
 // Memcached's ms command, which drops the old item if there is no memory for the new one.
 func (c *conn) sendPut(name string, value []byte, cas uint64, ttl int) {
-	verb, end := "add ", "\r\n"
+	verb := "add "
+	end := "\r\n"
 	if cas != 0 {
 		verb = "cas "
 		end = " " + strconv.FormatUint(cas, 10) + "\r\n"

@@ -356,7 +356,8 @@ func TestCallStartsOverIfItsConnectionCloses(t *testing.T) {
 	st := open(t, Options{}, sharedServers(t, 1)...)
 	calls := 0
 	err := st.servers[0].do(context.Background(), func(c *conn) error {
-		if calls++; calls > 1 {
+		calls++
+		if calls > 1 {
 			return nil
 		}
 		c.Close()

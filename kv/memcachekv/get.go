@@ -31,7 +31,8 @@ func (st *Store) get(ctx context.Context, keys [][]byte, dst []byte, found []kv.
 	ctx, end, err := st.begin(ctx)
 	if err != nil {
 		for i := range keys {
-			found[i], errs[i] = kv.Entry{}, err
+			found[i] = kv.Entry{}
+			errs[i] = err
 		}
 		return
 	}
@@ -44,7 +45,8 @@ func (st *Store) get(ctx context.Context, keys [][]byte, dst []byte, found []kv.
 			}
 			if err != nil {
 				for _, i := range flight {
-					found[i], errs[i] = kv.Entry{}, err
+					found[i] = kv.Entry{}
+					errs[i] = err
 				}
 			}
 		}

@@ -243,7 +243,8 @@ func (m *Store) offer(s *shard, at place, e *kv.Entry) (was, held kv.Version, la
 // does not fit.
 func (m *Store) insert(s *shard, at place, d *draft) (lacking int) {
 	t := &s.tables[at.table]
-	if lacking = m.shortfall(s, d, t.growth()); lacking > 0 {
+	lacking = m.shortfall(s, d, t.growth())
+	if lacking > 0 {
 		return lacking
 	}
 	l, room, ok := s.arena.alloc(d.size)
@@ -274,7 +275,8 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 	case a.suits(l, old.size, d.size):
 		a.rewrite(l, old.size, a.roomAt(l, old.size), d)
 	default:
-		if lacking = m.relocate(s, sl, old.size, d); lacking > 0 {
+		lacking = m.relocate(s, sl, old.size, d)
+		if lacking > 0 {
 			return lacking
 		}
 	}
@@ -327,7 +329,8 @@ func (m *Store) shortfall(s *shard, d *draft, extra int) int {
 	for tries := maxMakeRoom; ; tries-- {
 		n := a.growth(d.size)
 		canCompact := n > 0 && d.size <= min(maxShared, a.dead+a.headRoom())
-		if n += extra; n > 0 && n > extra {
+		n += extra
+		if n > 0 && n > extra {
 			n += int(m.maxBytes / tableReserve)
 		}
 		if !m.above(n, limit) {

@@ -154,7 +154,8 @@ func (c *cache) offer(s *shard, at place, e *kv.Entry, ignoreFloor bool) (was, h
 	if old != nil {
 		hits = old.hits(now)
 	}
-	if was, held, lacking = c.m.offer(s, at, e); held != e.Version {
+	was, held, lacking = c.m.offer(s, at, e)
+	if held != e.Version {
 		return was, held, lacking
 	}
 	if l, u, _ := c.lookup(s, at, e.Key); u != nil {

@@ -81,7 +81,8 @@ func (c *cache) makeRoom(growth int) bool {
 // step evicts the cold records of one block in the next shard, or compacts that shard if it has many dead
 // bytes. It returns false if the shard has no block to visit.
 func (c *cache) step(owner *evict.Owner, now int64) bool {
-	m, h := c.m, &c.hand
+	m := c.m
+	h := &c.hand
 	h.shard = (h.shard + 1) % len(m.shards)
 	s := &m.shards[h.shard]
 	s.mu.Lock()
@@ -175,7 +176,8 @@ func (c *cache) sampleCutoff(now int64) float64 {
 	slices.SortFunc(taken[:], func(a, b sample) int { return cmp.Compare(b.coldness, a.coldness) })
 	wanted := total / coldShare
 	for _, s := range taken {
-		if wanted -= s.bytes; wanted < 0 {
+		wanted -= s.bytes
+		if wanted < 0 {
 			return s.coldness
 		}
 	}
@@ -189,7 +191,8 @@ func (c *cache) sample(s *shard, now int64) (out sample) {
 	defer s.mu.RUnlock()
 	_, data := s.arena.nextBlock(rand.IntN(1 << 30))
 	c.eachEvictable(data, func(r record, u *usage) {
-		if out.bytes += r.size; rand.IntN(out.bytes) < r.size {
+		out.bytes += r.size
+		if rand.IntN(out.bytes) < r.size {
 			out.coldness = c.coldness(&r, u, now)
 		}
 	})

@@ -29,7 +29,8 @@ func TestOnlyJoinsUseTheHeadroom(t *testing.T) {
 	if n := write(t.Context(), "c", 10); n > 0 {
 		t.Errorf("a client wrote %d values into the headroom", n)
 	}
-	if extra += write(join, "d", 1000); extra < capacity/10 || extra > capacity/7 {
+	extra += write(join, "d", 1000)
+	if extra < capacity/10 || extra > capacity/7 {
 		t.Errorf("a join added %d values to %d, want an eighth", extra, capacity)
 	}
 }

@@ -36,7 +36,8 @@ func (m *Store) purgeRun(refs []kv.Ref, purged []bool, n int) (next int, err err
 			purged[n] = did
 		}
 		work += holdEntry + len(refs[n].Key)
-		if n++; n == len(refs) || work >= maxHold {
+		n++
+		if n == len(refs) || work >= maxHold {
 			break
 		}
 		at = m.place(refs[n].Key)
@@ -72,7 +73,8 @@ func (m *Store) remove(s *shard, at place, ref *kv.Ref) bool {
 	m.cache.account(-footprint(old.flags, old.size))
 	s.arena.kill(sl.loc(), old.size)
 	t.remove(t.bucketOf(*sl), *sl)
-	if t.used--; t.used == 0 {
+	t.used--
+	if t.used == 0 {
 		m.resident.Add(-int64(int(t.n) * bucketBytes))
 		t.setBuckets(nil)
 	}

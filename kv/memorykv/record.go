@@ -61,7 +61,8 @@ func keyEquals(b, key []byte) bool {
 
 // takeBytes reads a byte string with a uvarint length prefix from b, and returns it and the rest of b.
 func takeBytes(b []byte) (taken, rest []byte) {
-	n, used := uint64(b[0]), 1
+	n := uint64(b[0])
+	used := 1
 	if n >= 0x80 {
 		n, used = binary.Uvarint(b)
 	}
@@ -103,7 +104,8 @@ func (d *dictionary) parse(b []byte) record {
 // value is appended to dst. For speed, read repeats the logic of parse instead of building a record first.
 func (d *dictionary) read(b, key, dst []byte, e *kv.Entry) {
 	e.Key = key
-	flags, rest := b[0], b[1+sizeBytes(len(key)):]
+	flags := b[0]
+	rest := b[1+sizeBytes(len(key)):]
 	e.Deleted = flags&flagDeleted != 0
 	e.Version.Time = binary.LittleEndian.Uint64(rest)
 	if flags&flagInlineNode != 0 {

@@ -24,7 +24,8 @@ func TestScanFailsOnABadPartitionCancellationOrClose(t *testing.T) {
 	scan := func(then func()) error {
 		visited = 0
 		return m.Scan(ctx, 1, nil, func(*kv.Entry) bool {
-			if visited++; visited == 1 {
+			visited++
+			if visited == 1 {
 				then()
 			}
 			return true

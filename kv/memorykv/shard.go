@@ -10,8 +10,15 @@ const shardBytes = int(unsafe.Sizeof(shard{}))
 // counts is a number of keys and the total size of those keys and their values.
 type counts struct{ keys, bytes int64 }
 
-func (c *counts) add(d counts) { c.keys, c.bytes = c.keys+d.keys, c.bytes+d.bytes }
-func (c *counts) sub(d counts) { c.keys, c.bytes = c.keys-d.keys, c.bytes-d.bytes }
+func (c *counts) add(d counts) {
+	c.keys += d.keys
+	c.bytes += d.bytes
+}
+
+func (c *counts) sub(d counts) {
+	c.keys -= d.keys
+	c.bytes -= d.bytes
+}
 
 // shard is a group of partitions that share a lock and an arena. Partition p belongs to shard p %
 // len(Store.shards).

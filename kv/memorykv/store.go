@@ -116,7 +116,8 @@ type place struct {
 
 // locate returns the shard and the table of a partition.
 func (m *Store) locate(partition int) (shard, table uint32) {
-	p, n := uint32(partition), uint32(len(m.shards))
+	p := uint32(partition)
+	n := uint32(len(m.shards))
 	return p % n, p / n
 }
 

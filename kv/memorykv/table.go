@@ -36,7 +36,10 @@ type table struct {
 func (t *table) buckets() []bucket { return unsafe.Slice(t.first, t.n) }
 
 // setBuckets replaces all the buckets.
-func (t *table) setBuckets(b []bucket) { t.first, t.n = unsafe.SliceData(b), uint32(len(b)) }
+func (t *table) setBuckets(b []bucket) {
+	t.first = unsafe.SliceData(b)
+	t.n = uint32(len(b))
+}
 
 // home returns the index of the bucket at which probing for tag starts.
 func (t *table) home(tag uint32) int {
@@ -53,7 +56,8 @@ func (t *table) homeBucket(tag uint32) *bucket {
 
 // after returns the index of the bucket to probe after bucket i, wrapping around at the end.
 func (t *table) after(i int) int {
-	if i++; i < int(t.n) {
+	i++
+	if i < int(t.n) {
 		return i
 	}
 	return 0
@@ -117,7 +121,8 @@ func (t *table) remove(i int, s slot) {
 			return
 		}
 		hole[last] = moved
-		i, s = from, moved
+		i = from
+		s = moved
 	}
 }
 

@@ -49,7 +49,8 @@ func (u *usage) hits(now uint32) uint32 {
 // coldness scores a record for eviction at now, in Unix milliseconds. The highest score is evicted first.
 func (c *cache) coldness(r *record, u *usage, now int64) float64 {
 	tick := c.tick()
-	age, hits := float64(u.age(tick)), float64(u.hits(tick))
+	age := float64(u.age(tick))
+	hits := float64(u.hits(tick))
 	switch deleted := r.flags&flagDeleted != 0; {
 	case r.expires != 0 && (deleted || r.expires <= now):
 		return math.Inf(1)

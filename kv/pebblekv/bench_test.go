@@ -255,7 +255,8 @@ func loadMillion(b *testing.B, dir string, records uint64) *Store {
 	for n := range records {
 		e := benchEntry(n, 0)
 		e.Value = e.Key
-		if batch = append(batch, e); len(batch) == cap(batch) {
+		batch = append(batch, e)
+		if len(batch) == cap(batch) {
 			if err := s.Apply(context.Background(), batch, nil); err != nil {
 				b.Fatal(err)
 			}

@@ -35,7 +35,8 @@ func (f *sequentialFile) ReadAt(p []byte, offset int64) (int, error) {
 	}
 	if offset < f.start || offset+int64(len(p)) > f.end {
 		n, err := f.File.ReadAt(f.buffer[:], offset)
-		f.start, f.end = offset, offset+int64(n)
+		f.start = offset
+		f.end = offset + int64(n)
 		if n < len(p) {
 			return copy(p, f.buffer[:n]), err
 		}

@@ -25,7 +25,8 @@ func (s *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, e
 		errs = errs[n:]
 		if err != nil {
 			for i := range keys {
-				found[i], errs[i] = kv.Entry{}, err
+				found[i] = kv.Entry{}
+				errs[i] = err
 			}
 			return
 		}
@@ -55,7 +56,8 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 	})
 	trusted := err == nil || s.lease.valid()
 	for i, answer := range answers {
-		found[i], errs[i] = kv.Entry{}, err
+		found[i] = kv.Entry{}
+		errs[i] = err
 		if answer == nil {
 			continue // The key was never read.
 		}
@@ -64,10 +66,12 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 			continue // The server may have lost data.
 		}
 		data, failed := redis.Bytes(answer.result())
-		if errs[i] = s.explain("get", failed); errs[i] != nil {
+		errs[i] = s.explain("get", failed)
+		if errs[i] != nil {
 			continue
 		}
-		if found[i], errs[i] = kv.ParseEntry(data); errs[i] == nil {
+		found[i], errs[i] = kv.ParseEntry(data)
+		if errs[i] == nil {
 			found[i].Key = keys[i]
 		}
 	}

@@ -43,7 +43,8 @@ func fill(b *testing.B, s *Store, keys [][]byte) {
 	b.Helper()
 	batch := make([]kv.Entry, 0, benchBatch)
 	for i, key := range keys {
-		if batch = append(batch, benchEntry(key, 1)); len(batch) == benchBatch || i == len(keys)-1 {
+		batch = append(batch, benchEntry(key, 1))
+		if len(batch) == benchBatch || i == len(keys)-1 {
 			if err := s.Apply(context.Background(), batch, nil); err != nil {
 				b.Fatal(err)
 			}

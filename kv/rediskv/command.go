@@ -31,11 +31,14 @@ func (c *command) result() (any, error) { return c.reply, c.err }
 func (c *command) answer(reply any) {
 	switch reply := reply.(type) {
 	case nil:
-		c.reply, c.err = nil, redis.ErrNil
+		c.reply = nil
+		c.err = redis.ErrNil
 	case redis.Error:
-		c.reply, c.err = nil, reply
+		c.reply = nil
+		c.err = reply
 	default:
-		c.reply, c.err = reply, nil
+		c.reply = reply
+		c.err = nil
 	}
 }
 

@@ -264,7 +264,8 @@ func TestScanFailsIfTheServerIsFlushedMidway(t *testing.T) {
 	put(t, s, entries...)
 	visited := 0
 	err := s.Scan(context.Background(), 0, nil, func(*kv.Entry) bool {
-		if visited++; visited == 1 {
+		visited++
+		if visited == 1 {
 			server.command(t, "FLUSHALL")
 		}
 		return true

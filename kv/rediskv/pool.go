@@ -112,7 +112,8 @@ func (p *pool) exchange(ctx context.Context, commands []*command) error {
 	}
 	for _, c := range commands {
 		if err != nil {
-			c.reply, c.err = nil, err
+			c.reply = nil
+			c.err = err
 		} else if isRedisError(c.err, "READONLY") {
 			p.dropIdle() // After a failover, a new connection may reach the new master.
 		}

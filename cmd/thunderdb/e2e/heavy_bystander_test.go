@@ -106,7 +106,8 @@ func (b *bystander) do(n *node, name string, blocks time.Duration, command func(
 	if err == nil || b.ctx.Err() != nil {
 		return
 	}
-	if b.failures++; b.failures <= 5 {
+	b.failures++
+	if b.failures <= 5 {
 		b.t.Errorf("the bystander's %s through %s failed after %v: %v", name, n.name, time.Since(began).Round(time.Millisecond), err)
 	}
 }

@@ -148,7 +148,8 @@ func converse(ctx context.Context, n *node, questions ...question) (refused erro
 		if err != nil {
 			return fmt.Errorf("reply %d: %w", i, err)
 		}
-		if refused = cmp.Or(refused, in.refused); in.refused == errEvicted { //nolint:errorlint // it is never wrapped
+		refused = cmp.Or(refused, in.refused)
+		if in.refused == errEvicted { //nolint:errorlint // it is never wrapped
 			break
 		}
 	}
@@ -172,7 +173,8 @@ func (r *replyReader) read() error {
 	size, _ := strconv.Atoi(string(text))
 	switch {
 	case kind == '-':
-		if r.refused = errorReply(string(text)); !errors.As(r.refused, new(refusal)) {
+		r.refused = errorReply(string(text))
+		if !errors.As(r.refused, new(refusal)) {
 			return r.refused
 		}
 	case kind == '*':

@@ -208,7 +208,8 @@ func (j *heavyJob) count(n *node, request string, began time.Time, err error) {
 	case errors.As(err, new(refusal)):
 		tally.refused, tally.refusal = tally.refused+1, err.Error()
 	default:
-		if tally.wrong++; tally.wrong <= 2 {
+		tally.wrong++
+		if tally.wrong <= 2 {
 			j.t.Errorf("%s: %.100s through %s: %.300v", j.kind, request, n.name, err)
 		}
 	}

@@ -138,7 +138,8 @@ func (l *lan) namedBy(nodes []*node) (int, error) {
 		answers = append(answers, l.redisCLI(n, "sentinel", "get-master-addr-by-name", "mymaster"))
 	}
 	named := slices.IndexFunc(l.nodes, func(n *node) bool { return answers[0] == n.ip+"\n6379\n" })
-	if answers = slices.Compact(answers); named < 0 || len(answers) > 1 {
+	answers = slices.Compact(answers)
+	if named < 0 || len(answers) > 1 {
 		return named, fmt.Errorf("Sentinels answer %q", answers)
 	}
 	return named, nil

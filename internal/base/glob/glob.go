@@ -12,13 +12,15 @@ func Match(pattern, text []byte) bool {
 		switch {
 		case len(pattern) > 0 && pattern[0] == '*':
 			pattern = pattern[1:]
-			star, again = pattern, text
+			star = pattern
+			again = text
 			continue
 		case len(pattern) == 0 && len(text) == 0:
 			return true
 		case len(pattern) > 0 && len(text) > 0:
 			if rest, ok := matchOne(pattern, text[0]); ok {
-				pattern, text = rest, text[1:]
+				pattern = rest
+				text = text[1:]
 				continue
 			}
 		}
@@ -26,7 +28,8 @@ func Match(pattern, text []byte) bool {
 			return false
 		}
 		again = again[1:] // Backtrack, letting the last * match one more byte.
-		pattern, text = star, again
+		pattern = star
+		text = again
 	}
 }
 

@@ -11,7 +11,8 @@ func IsTypo(given, name string) bool {
 	for same < min(len(given), len(name)) && given[same] == name[same] {
 		same++
 	}
-	g, n := given[same:], name[same:]
+	g := given[same:]
+	n := name[same:]
 	added := g != "" && g[1:] == n
 	swapped := len(g) > 1 && len(n) > 1 && g[0] == n[1] && g[1] == n[0] && g[2:] == n[2:]
 	dropped := n != "" && g == n[1:]

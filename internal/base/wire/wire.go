@@ -18,7 +18,8 @@ func (r *Reader) Take(n uint64) (taken []byte) {
 		r.Fail()
 		return nil
 	}
-	taken, r.Rest = r.Rest[:n], r.Rest[n:]
+	taken = r.Rest[:n]
+	r.Rest = r.Rest[n:]
 	return taken
 }
 

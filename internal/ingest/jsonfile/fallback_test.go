@@ -51,7 +51,8 @@ func TestSyntaxErrorStopsOnlyADocument(t *testing.T) {
 		in := strings.ReplaceAll(test.in, "|", "\n")
 		for _, input := range []io.Reader{strings.NewReader(in), iotest.OneByteReader(strings.NewReader(in))} {
 			got, err := readLines(input, test.opts)
-			if got = strings.ReplaceAll(got, "\n", "|"); got != test.want || (err != nil) != test.stops {
+			got = strings.ReplaceAll(got, "\n", "|")
+			if got != test.want || (err != nil) != test.stops {
 				t.Errorf("%q: got %q, %v; want %q", test.in, got, err, test.want)
 			}
 		}

@@ -73,7 +73,8 @@ func (l *Ledger) Full(u Use) bool { return l.Held(u) >= l.Limit(u) }
 
 // TryAdd charges n bytes if they are within the limits, and reports whether it did.
 func (l *Ledger) TryAdd(u Use, n int) bool {
-	limit, stateLimit := l.Limit(u), l.Limit(Subscriptions)
+	limit := l.Limit(u)
+	stateLimit := l.Limit(Subscriptions)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isState := u == Subscriptions || u == TrackedKeys

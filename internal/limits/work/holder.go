@@ -80,7 +80,9 @@ func (h *Holder) Keep(l *Lease) {
 // otherwise keep its memory from others for a whole wait per command.
 func (h *Holder) Reserve(ctx context.Context, p *Pool, bytes int) error {
 	h.mu.Lock()
-	more, holds, failed := bytes-h.reserved, len(h.leases) > 0, h.failed
+	more := bytes - h.reserved
+	holds := len(h.leases) > 0
+	failed := h.failed
 	h.mu.Unlock()
 	if bytes <= Free || more <= 0 {
 		return nil
@@ -145,7 +147,8 @@ func (h *Holder) Truncate(n int) {
 	for _, l := range h.leases[n:] {
 		l.Release()
 	}
-	h.leases, h.reserved = slices.Delete(h.leases, n, len(h.leases)), 0
+	h.leases = slices.Delete(h.leases, n, len(h.leases))
+	h.reserved = 0
 	h.count.Store(int32(n))
 }
 

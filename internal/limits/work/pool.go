@@ -200,7 +200,8 @@ func (p *Pool) Admit(bytes int) (*Lease, error) {
 
 // Wait returns a lease once it is the caller's turn. It fails with ErrTooLarge, or with ErrBusy when ctx ends.
 func (p *Pool) Wait(ctx context.Context, c Class, bytes int) (*Lease, error) {
-	w, began := &waiter{bytes, make(chan struct{})}, time.Now()
+	w := &waiter{bytes, make(chan struct{})}
+	began := time.Now()
 	defer func() { HolderOf(ctx).Spend(Times{Memory: time.Since(began)}) }()
 	p.mu.Lock()
 	p.accrue()
@@ -308,7 +309,8 @@ func (l *Lease) Pin() {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
 	if !l.pinned {
-		l.pinned, l.pool.pinned = true, l.pool.pinned+l.bytes
+		l.pinned = true
+		l.pool.pinned += l.bytes
 		l.pool.grant()
 	}
 }

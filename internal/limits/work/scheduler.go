@@ -105,7 +105,8 @@ func (t *turn) expired() error {
 func (s *scheduler) enter(ctx context.Context, t *turn) error {
 	began := time.Now()
 	s.mu.Lock()
-	t.granted, s.waiting = make(chan struct{}), append(s.waiting, t)
+	t.granted = make(chan struct{})
+	s.waiting = append(s.waiting, t)
 	s.grant()
 	s.mu.Unlock()
 	select {
@@ -123,7 +124,9 @@ func (s *scheduler) leave(t *turn) {
 	defer s.mu.Unlock()
 	s.remove(t)
 	if !t.since.IsZero() {
-		t.ran, t.since, s.free = t.ran+time.Since(t.since), time.Time{}, s.free+1
+		t.ran += time.Since(t.since)
+		t.since = time.Time{}
+		s.free++
 		s.grant()
 	}
 }

@@ -37,7 +37,8 @@ type Usage struct {
 // Raise records a use, and returns the sum of the peaks.
 func (u *Usage) Raise(k Kind, bytes int) int {
 	if bytes > u.peaks[k] {
-		u.total, u.peaks[k] = u.total+bytes-u.peaks[k], bytes
+		u.total += bytes - u.peaks[k]
+		u.peaks[k] = bytes
 	}
 	return u.total
 }
@@ -93,7 +94,8 @@ func (p *Pool) Run(ctx context.Context, held int, f func(*Task) error) (*Lease, 
 		if err == nil {
 			return t.lease, nil
 		}
-		switch t.lease.Release(); {
+		t.lease.Release()
+		switch {
 		case errors.Is(err, ErrDeadline) && waited:
 			return nil, p.refuse(ErrBusy) // it has spent its time waiting
 		case t.short == 0:
@@ -152,7 +154,9 @@ func (t *Task) growLarge(sizes ...int) error {
 			if large != t.lease {
 				t.lease.Release()
 			}
-			t.lease, t.granted, t.short = large, size, 0
+			t.lease = large
+			t.granted = size
+			t.short = 0
 			return nil
 		}
 	}
@@ -180,7 +184,8 @@ func (t *Task) Yield() (waited time.Duration, err error) {
 			err = t.Idle(func() {})
 		}
 	}
-	waited, t.waited = t.waited, 0
+	waited = t.waited
+	t.waited = 0
 	return waited, err
 }
 

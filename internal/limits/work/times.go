@@ -69,7 +69,10 @@ func (h *Holder) TakeTimes() (t Times, atExecutor time.Duration) {
 	w := &h.stopwatch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t, atExecutor, w.times, w.remote = w.times, w.remote, Times{}, 0
+	t = w.times
+	atExecutor = w.remote
+	w.times = Times{}
+	w.remote = 0
 	w.used.Store(false)
 	return t, atExecutor
 }

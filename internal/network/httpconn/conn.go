@@ -297,7 +297,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 	c.reads.Add(-1)
 	c.keep(p[:n])
 	if n > 0 && n < len(p) && !c.ByTLS() { // With TLS, a short read does not prove that the socket is drained.
-		c.emptied[0], c.emptied[1] = began, c.emptied[0]
+		c.emptied[1] = c.emptied[0]
+		c.emptied[0] = began
 	}
 	c.requestBytes += n
 	c.moved += n

@@ -54,7 +54,8 @@ func (w *Writer) transcode(reply []byte, pending int) int {
 			w.Raw(reply)
 			return 0
 		}
-		marker, line := reply[0], reply[1:end-2]
+		marker := reply[0]
+		line := reply[1 : end-2]
 		n, _ := atoi(line)
 		body := end
 		if marker == '$' || marker == '=' {

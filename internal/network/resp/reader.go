@@ -330,7 +330,8 @@ func (r *Reader) inline() ([][]byte, error) {
 func splitArgs(line []byte) (args [][]byte, ok bool) {
 	const space = " \t\n\r\v\f\x00"
 	for {
-		if line = bytes.TrimLeft(line, space); len(line) == 0 {
+		line = bytes.TrimLeft(line, space)
+		if len(line) == 0 {
 			return args, true
 		}
 		var arg []byte
@@ -373,7 +374,8 @@ func unquote(arg, line []byte, quote byte) (_, rest []byte, ok bool) {
 				continue
 			}
 		}
-		c, line = line[0], line[1:]
+		c = line[0]
+		line = line[1:]
 		if at := bytes.IndexByte([]byte("nrtba"), c); at >= 0 && quote == '"' {
 			c = "\n\r\t\b\a"[at]
 		}

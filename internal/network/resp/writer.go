@@ -259,7 +259,8 @@ func (w *Writer) Flush() {
 	if len(w.buf) > 0 {
 		w.send(w.buf)
 	}
-	if w.buf = w.buf[:0]; cap(w.buf) > keptBytes {
+	w.buf = w.buf[:0]
+	if cap(w.buf) > keptBytes {
 		w.buf = nil
 	}
 }

@@ -20,7 +20,8 @@ func readPEM(name, kind string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, label := charset.Normalize(file), strings.ToUpper(kind)
+	text := charset.Normalize(file)
+	label := strings.ToUpper(kind)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if !strings.HasSuffix(block.Type, label) {
 			continue

@@ -97,7 +97,8 @@ func integer(contentType string, n int) uint64 {
 
 // Stored returns the entry that stores c.
 func (c *Claim) Stored() kv.Entry {
-	e, flags := &c.Entry, byte(0)
+	e := &c.Entry
+	flags := byte(0)
 	if e.Deleted {
 		flags |= flagMissing
 	}

@@ -75,7 +75,8 @@ func (r *Recent) Add(key []byte, now, duration int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now >= r.last.Load() {
-		r.until, r.purgeAt = map[string]int64{}, 0
+		r.until = map[string]int64{}
+		r.purgeAt = 0
 	}
 	if len(r.until) >= r.purgeAt {
 		maps.DeleteFunc(r.until, func(_ string, until int64) bool { return until <= now })
@@ -105,7 +106,8 @@ func (r *Recent) Empty(now func() int64) bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.last.CompareAndSwap(last, 0) {
-			r.until, last = nil, 0
+			r.until = nil
+			last = 0
 		}
 	}
 	return last == 0

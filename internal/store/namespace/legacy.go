@@ -56,7 +56,8 @@ func Unclaimed() (free kv.Ranges) {
 	slices.SortFunc(used, func(a, b kv.Range) int { return bytes.Compare(a.Start, b.Start) })
 	rest := Marked()
 	for _, r := range used {
-		free, rest.Start = append(free, kv.Range{Start: rest.Start, End: r.Start}), r.End
+		free = append(free, kv.Range{Start: rest.Start, End: r.Start})
+		rest.Start = r.End
 	}
 	return append(free, rest)
 }

@@ -121,7 +121,8 @@ func describe(end linkEnd, group []Fault) Diagnosis {
 		f.Loopback = f.Loopback || member.Loopback
 	}
 	d.Others = slices.Compact(d.Others)
-	from, to := list(d.Others), end.node
+	from := list(d.Others)
+	to := end.node
 	if end.isSource {
 		from, to = to, from
 	}

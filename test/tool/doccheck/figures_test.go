@@ -69,7 +69,8 @@ func (r *results) table(part string) table {
 	}
 	tb := table{t: r.t, part: part}
 	for block := range strings.SplitSeq(text, "\n\n") {
-		if block = strings.TrimSpace(block); strings.HasPrefix(block, "|") {
+		block = strings.TrimSpace(block)
+		if strings.HasPrefix(block, "|") {
 			tb.blocks = append(tb.blocks, strings.Split(block, "\n"))
 		}
 	}

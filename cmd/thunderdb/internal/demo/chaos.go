@@ -137,7 +137,8 @@ func (d *chaosDemo) execute(line string) bool {
 	if len(words) == 0 {
 		return true
 	}
-	act, names := words[0], words[1:]
+	act := words[0]
+	names := words[1:]
 	switch {
 	case act == "quit" || act == "exit":
 		return false

@@ -97,7 +97,8 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 
 // greet prints the cluster's addresses and example commands.
 func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
-	first, last := servers[0].HTTPAddr(), servers[len(servers)-1].HTTPAddr()
+	first := servers[0].HTTPAddr()
+	last := servers[len(servers)-1].HTTPAddr()
 	curl := "curl"
 	scheme := "http"
 	if cfg.Token != "" {

@@ -165,7 +165,9 @@ func (c *conn) header() (kind byte, n int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	switch kind, line = line[0], line[1:len(line)-2]; kind {
+	kind = line[0]
+	line = line[1 : len(line)-2]
+	switch kind {
 	case '+':
 		return kind, 0, nil
 	case '-':

@@ -50,7 +50,8 @@ func Export(records iter.Seq2[client.Record, error], out io.Writer, progress fun
 }
 
 func writeRecord(w *rdb.Writer, record *client.Record) (err error) {
-	t, known := collection.String, true
+	t := collection.String
+	known := true
 	if record.Type != "" {
 		t, known = collection.ParseType(record.Type)
 	}

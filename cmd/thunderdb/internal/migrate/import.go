@@ -158,7 +158,8 @@ func (r *importRun) relay(event client.BulkLine) {
 
 func (r *importRun) finish(stored int64, complete bool) (totals Totals) {
 	r.locked(func() {
-		r.finished, totals = true, r.totals
+		r.finished = true
+		totals = r.totals
 		totals.Stored = stored
 		if complete {
 			// A proxy can keep the node from listing all failures. A dry run keeps no state between

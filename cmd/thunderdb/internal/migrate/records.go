@@ -42,7 +42,11 @@ func (w *recordWriter) write(item *rdb.Item) error {
 	if err := w.keepAlive(now); err != nil {
 		return err
 	}
-	w.item, w.firstLine, w.parts, w.pending, w.bytes = item, 0, 0, w.pending[:0], 0
+	w.item = item
+	w.firstLine = 0
+	w.parts = 0
+	w.pending = w.pending[:0]
+	w.bytes = 0
 	var err error
 	if item.Expires == 0 || item.Expires > now.UnixMilli() {
 		err = item.Value.Read(w.add)
@@ -89,7 +93,8 @@ func (w *recordWriter) add(e collection.Element) (err error) {
 	if len(w.pending) == partElements || wouldOverflow {
 		err = w.send(true)
 	}
-	w.pending, w.bytes = append(w.pending, e), w.bytes+size
+	w.pending = append(w.pending, e)
+	w.bytes += size
 	return err
 }
 
@@ -107,7 +112,8 @@ func (w *recordWriter) send(more bool) error {
 	if item.Expires != 0 {
 		line = append(validate.ExpiryTime(item.Expires).AppendFormat(append(line, `,"expires":"`...), time.RFC3339Nano), '"')
 	}
-	if w.parts++; more || w.parts > 1 {
+	w.parts++
+	if more || w.parts > 1 {
 		line = fmt.Appendf(line, `,"part":%d,"more":%t`, w.parts, more)
 	}
 	w.run.locked(func() {
@@ -118,7 +124,9 @@ func (w *recordWriter) send(more bool) error {
 		}
 	})
 	clear(w.pending)
-	w.line, w.pending, w.bytes = append(line, "}\n"...), w.pending[:0], 0
+	w.line = append(line, "}\n"...)
+	w.pending = w.pending[:0]
+	w.bytes = 0
 	_, err = w.out.Write(w.line)
 	return err
 }

@@ -57,7 +57,8 @@ func ParseURL(text string) (*Redis, error) {
 		user, password, both := strings.Cut(rest[:at], ":")
 		rest = rest[at+1:]
 		if !both { // as in redis-cli
-			user, password = "", user
+			password = user
+			user = ""
 		}
 		var userErr, passwordErr error
 		r.user, userErr = url.PathUnescape(user)
@@ -69,7 +70,8 @@ func ParseURL(text string) (*Redis, error) {
 	if err != nil || u.Hostname() == "" || strings.ContainsAny(rest, "?#,") {
 		return nil, errors.New("want a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], with one host and no query")
 	}
-	r.host, r.port = u.Hostname(), cmp.Or(u.Port(), "6379")
+	r.host = u.Hostname()
+	r.port = cmp.Or(u.Port(), "6379")
 	if path := strings.TrimPrefix(u.Path, "/"); path != "" {
 		db, err := strconv.ParseUint(path, 10, 31)
 		r.db = int(db)
@@ -157,11 +159,13 @@ func (r *Redis) masters(ctx context.Context, addr string) (map[slotRange]string,
 		}
 		covered := int64(0)
 		for _, s := range slots.items {
-			span, host := slotRange{s.at(0).int(), s.at(1).int()}, s.at(2, 0).text
+			span := slotRange{s.at(0).int(), s.at(1).int()}
+			host := s.at(2, 0).text
 			if host == "" || host == "?" {
 				host, _, _ = net.SplitHostPort(addr)
 			}
-			masters[span], covered = net.JoinHostPort(host, s.at(2, 1).text), covered+span.last-span.first+1
+			masters[span] = net.JoinHostPort(host, s.at(2, 1).text)
+			covered += span.last - span.first + 1
 		}
 		if covered != clusterSlots {
 			return fmt.Errorf("only %d of the cluster's %d slots have a master", covered, clusterSlots)
@@ -173,9 +177,11 @@ func (r *Redis) masters(ctx context.Context, addr string) (map[slotRange]string,
 // addServer tries each database, because INFO and CONFIG are often restricted.
 func (inv *Inventory) addServer(c *conn, addr string) error {
 	s := scannedServer{addr: addr}
-	first, last := inv.redis.db, inv.redis.db
+	first := inv.redis.db
+	last := inv.redis.db
 	if first == allDatabases {
-		first, last = 0, maxDatabases-1
+		first = 0
+		last = maxDatabases - 1
 	}
 	for db := first; db <= last; db++ {
 		err := c.selectDB(db)

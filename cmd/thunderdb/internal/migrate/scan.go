@@ -38,7 +38,8 @@ func (s *scanner) run(databases []int) error {
 	if err != nil && !refused {
 		return err
 	}
-	s.relative, s.pipeline = refused && !refusal.has("MOVED"), 1
+	s.relative = refused && !refusal.has("MOVED")
+	s.pipeline = 1
 	for _, s.db = range databases {
 		if err := s.selectDB(s.db); err != nil {
 			return err
@@ -62,7 +63,8 @@ func (s *scanner) scan() error {
 		for keys := page.at(1).items; len(keys) > 0 && err == nil; {
 			keys, err = s.fetch(keys)
 		}
-		if cursor = page.at(0).text; err != nil || cursor == "0" {
+		cursor = page.at(0).text
+		if err != nil || cursor == "0" {
 			return err
 		}
 	}
@@ -74,9 +76,11 @@ func adviseSnapshot(err error) error {
 
 // fetch visits the first of keys in one pipeline, and returns the others.
 func (s *scanner) fetch(keys []reply) (rest []reply, err error) {
-	ttlCommand, base := "PEXPIRETIME", int64(0)
+	ttlCommand := "PEXPIRETIME"
+	base := int64(0)
 	if s.relative {
-		ttlCommand, base = "PTTL", time.Now().UnixMilli()
+		ttlCommand = "PTTL"
+		base = time.Now().UnixMilli()
 	}
 	n := 0
 	for bytes := 0; n < min(len(keys), s.pipeline) && bytes < maxRequestBytes; n++ {
@@ -107,9 +111,11 @@ func (s *scanner) receive(item *rdb.Item, base int64) (size int64, err error) {
 		return 0, ttlErr
 	}
 	size, err = s.expect('$')
-	body, present := &io.LimitedReader{R: s.in, N: size}, err == nil && size >= 0
+	body := &io.LimitedReader{R: s.in, N: size}
+	present := err == nil && size >= 0
 	if dumpRefusal, ok := errors.AsType[replyError](err); ok {
-		refusal, refused = dumpRefusal, true
+		refusal = dumpRefusal
+		refused = true
 	} else if err != nil {
 		return 0, err
 	}

@@ -168,7 +168,8 @@ func (b *bank) record(balances []client.BatchResult) {
 		fault = fmt.Sprintf("the total is %d", c.Total)
 	}
 	if fault != "" {
-		if c.Wrong++; c.Wrong == 1 {
+		c.Wrong++
+		if c.Wrong == 1 {
 			c.Fault = time.Now().Format("15:04:05.000") + "  " + fault
 		}
 	}

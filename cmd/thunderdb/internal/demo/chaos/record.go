@@ -39,7 +39,10 @@ func (r *record) next(remove bool) state {
 }
 
 // ack marks the last attempted write as acknowledged.
-func (r *record) ack() { r.acked, r.doubtful = r.tried, false }
+func (r *record) ack() {
+	r.acked = r.tried
+	r.doubtful = false
+}
 
 // checkRead checks the value that a read has found, and returns a description of the violation, or "" if there is
 // none. The read must not have overlapped with a write.

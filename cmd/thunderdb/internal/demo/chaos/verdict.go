@@ -71,9 +71,11 @@ func (v *Verdict) Failed() bool { return v.Lost > 0 || (v.Bank != nil && v.Bank.
 
 // Print writes the verdict to w as human-readable text.
 func (v *Verdict) Print(w io.Writer) error {
-	least, sure := "", " All keys were verified."
+	least := ""
+	sure := " All keys were verified."
 	if v.Error != "" {
-		least, sure = "at least ", "\nMORE MAY BE LOST: "+v.Error
+		least = "at least "
+		sure = "\nMORE MAY BE LOST: " + v.Error
 	}
 	lines := []string{fmt.Sprintf("Lost: %s%s of %s acknowledged writes, in %.0f s.%s",
 		least, humanize.Comma(v.Lost), humanize.Comma(v.Acknowledged), v.Seconds, sure)}
