@@ -37,14 +37,15 @@ func encodable(op BatchOp, batchTTL *time.Duration) BatchOp {
 	if op.Key != nil && op.KeyB64 == nil {
 		op.Key, op.KeyB64 = encode(*op.Key)
 	}
-	switch {
-	case op.Op != "put" || len(op.ValueB64) > 0:
-	case op.Value == nil: // Empty bytes would be omitted.
-		op.Value = new("")
-		op.ContentType = cmp.Or(op.ContentType, "application/octet-stream")
-	case !utf8.ValidString(*op.Value):
-		op.Value, op.ValueB64 = encode(*op.Value)
-		op.ContentType = cmp.Or(op.ContentType, "text/plain; charset=utf-8")
+	if op.Op == "put" && len(op.ValueB64) == 0 {
+		switch {
+		case op.Value == nil: // Empty bytes would be omitted.
+			op.Value = new("")
+			op.ContentType = cmp.Or(op.ContentType, "application/octet-stream")
+		case !utf8.ValidString(*op.Value):
+			op.Value, op.ValueB64 = encode(*op.Value)
+			op.ContentType = cmp.Or(op.ContentType, "text/plain; charset=utf-8")
+		}
 	}
 	if op.TTL == "" && batchTTL != nil {
 		op.TTL = batchTTL.String()

@@ -37,8 +37,10 @@ func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Hea
 // checkFirstContact keeps a first write from a silent node, if it could go elsewhere; see [nodehttp.WithPingFirst]. It
 // returns a failure if the write should go to another of the client's addresses.
 func (c *Client) checkFirstContact(ctx context.Context, n *endpoint, r *request) *failure {
+	if !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx) {
+		return nil
+	}
 	switch {
-	case !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx):
 	case len(r.failover.nodes) > 1:
 		return c.greet(ctx, n, r.failover)
 	case c.hasSeveralNodes(ctx, n):
@@ -165,11 +167,14 @@ func (p *prober) probe(ctx context.Context, n *endpoint) {
 		n.probeWait.Store(wait)
 	}
 	_, f := p.c.ping(ctx, n, failover{})
-	switch {
-	case f == nil:
+	if f == nil {
 		n.lastProbe.Store(&probeResult{ended: time.Now(), took: time.Since(began)})
-	case errors.Is(f.err, context.DeadlineExceeded) && wait.lastedUntil(time.Now()):
-		// The probe has never left the pool, so it says nothing about the node.
+		return
+	}
+	if errors.Is(f.err, context.DeadlineExceeded) && wait.lastedUntil(time.Now()) {
+		return // The probe has never left the pool, so it says nothing about the node.
+	}
+	switch {
 	case !errors.As(f.err, new(net.Error)):
 		// A custom transport may refuse every probe, so leave the decision to requests.
 		n.state.Store(responsive)

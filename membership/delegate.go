@@ -143,8 +143,10 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		if n.State == memberlist.StateSuspect || n.State == memberlist.StateDead {
 			d.table.suspect(n.Name, time.Now())
 		}
+		if n.State != memberlist.StateAlive && n.State != memberlist.StateSuspect {
+			continue
+		}
 		switch {
-		case n.State != memberlist.StateAlive && n.State != memberlist.StateSuspect:
 		case n.Name != d.cfg.Name:
 			met = true
 		case d.rival(n) && !d.joined.Load():

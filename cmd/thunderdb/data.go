@@ -61,8 +61,10 @@ func startLoad(ctx context.Context, s *server.Server, data initialData, logger h
 		defer close(ended)
 		defer source.close()
 		totals, err := s.LoadOnce(ctx, seed)
+		if ctx.Err() != nil || errors.Is(err, server.ErrEnded) {
+			return // The node is shutting down, and has logged why.
+		}
 		switch {
-		case ctx.Err() != nil, errors.Is(err, server.ErrEnded): // The node is shutting down, and has logged why.
 		case err != nil:
 			ended <- data.explain(err)
 			stop()

@@ -287,11 +287,12 @@ type witnesses struct {
 func (d *departure) remember(state *client.Cluster) {
 	var alive, doubtful []string
 	for _, m := range state.Members {
-		switch {
-		case m.Name == d.node || m.HTTP == "":
-		case m.Status == "alive":
+		if m.Name == d.node || m.HTTP == "" {
+			continue
+		}
+		if m.Status == "alive" {
 			alive = append(alive, m.HTTP)
-		default:
+		} else {
 			doubtful = append(doubtful, m.HTTP)
 		}
 	}

@@ -170,14 +170,15 @@ func describeRestore(b *backup.Backup, has backup.Content, which string, mode ba
 // expects instead. It omits those that the user has excluded with --at.
 func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text string, err error) {
 	for _, b := range all[slices.Index(all, chosen)+1:] {
-		switch {
-		case !at.IsZero() && (b.Began.After(at) || b.Ended.After(at)):
-		case b.Unfinished(), b.Resumed():
-			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, cmp.Or(b.Fault, resumedCaveat))
-		default:
-			fault := cmp.Or(b.Fault, "it is ahead of this machine's clock, so only its name selects it")
-			return "", fmt.Errorf("the newer backup %s cannot be chosen: %s\nNothing was restored. For an older backup, pass --at %s", b.Name, fault, chosen.Name)
+		if !at.IsZero() && (b.Began.After(at) || b.Ended.After(at)) {
+			continue
 		}
+		if b.Unfinished() || b.Resumed() {
+			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, cmp.Or(b.Fault, resumedCaveat))
+			continue
+		}
+		fault := cmp.Or(b.Fault, "it is ahead of this machine's clock, so only its name selects it")
+		return "", fmt.Errorf("the newer backup %s cannot be chosen: %s\nNothing was restored. For an older backup, pass --at %s", b.Name, fault, chosen.Name)
 	}
 	return text, nil
 }

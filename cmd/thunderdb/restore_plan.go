@@ -106,11 +106,13 @@ func (p *restorePlan) findsNothing() bool {
 
 // suggestEarlier may read earlier backups to suggest one.
 func (p *restorePlan) suggestEarlier() {
+	if p.at != "" {
+		return
+	}
 	count := func(other *backup.Backup) (backup.Content, error) {
 		return narrow(p.cmd, other, p.missing, p.prefixes).Check(p.cmd.Context(), "")
 	}
 	switch {
-	case p.at != "":
 	case len(p.keys) == 0:
 		p.remarks += earlierBackupAdvice(p.earlier, p.content.Records, count)
 	case int64(len(p.missing)) > p.content.Expired: // No backup brings back an expired key.
@@ -130,12 +132,13 @@ func (p *restorePlan) describe() string {
 
 // execute performs the restore or its dry run. If that succeeds, the error says what the backup lacks, if anything.
 func (p *restorePlan) execute() (err error) {
-	switch {
-	case p.findsNothing():
-	case p.dryRun:
+	if p.findsNothing() {
+		return p.lack
+	}
+	if p.dryRun {
 		previewErr := previewRestore(p.cmd, p.client, p.found, p.content.Records, p.mode())
 		err = cmp.Or(dryRestore(p.cmd, p.client, p.chosen, p.content), previewErr)
-	default:
+	} else {
 		err = restore(p.cmd, p.client, p.chosen, p.content, p.mode())
 	}
 	return cmp.Or(err, p.lack)

@@ -33,8 +33,10 @@ func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 			value = strings.Join(list.GetSlice(), ",")
 		}
 		_, isReplaced := replaced[f.Name]
+		if originOf(f) != fromCommandLine || isReplaced {
+			return
+		}
 		switch {
-		case originOf(f) != fromCommandLine, isReplaced:
 		case f.Name == tokenFlag && !strings.HasPrefix(value, "@"):
 			note = "\nAdd your --token, which is not shown here."
 		case f.Value.Type() == "stringArray": // Its items may contain commas.

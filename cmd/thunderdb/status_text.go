@@ -177,11 +177,12 @@ func evictionLines(members []client.Member) (lines []string) {
 // lastScrubs says when each member with a disk store last finished verifying its files.
 func lastScrubs(members []client.Member, now time.Time) (scrubs []string) {
 	for _, m := range members {
-		switch {
-		case !m.Scrubs:
-		case m.LastScrub.IsZero():
+		if !m.Scrubs {
+			continue
+		}
+		if m.LastScrub.IsZero() {
 			scrubs = append(scrubs, "none since startup on "+m.Name)
-		default:
+		} else {
 			scrubs = append(scrubs, ago(m.LastScrub, now)+" on "+m.Name)
 		}
 	}

@@ -56,15 +56,14 @@ func (c *Clients) Set(text []byte) error {
 			continue
 		}
 		hash, g, err := parseClient(fields)
-		switch {
-		case err != nil:
-		case names[g.Client]:
-			err = errors.New("an earlier line has the same name")
-		case all[hash] != nil:
-			err = errors.New("an earlier line has the same token")
-		}
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
+		}
+		if names[g.Client] {
+			return fmt.Errorf("line %d: an earlier line has the same name", number)
+		}
+		if all[hash] != nil {
+			return fmt.Errorf("line %d: an earlier line has the same token", number)
 		}
 		all[hash] = g
 		names[g.Client] = true

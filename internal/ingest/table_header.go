@@ -226,11 +226,10 @@ func (t *Table) readHeader(r *sampleRow, advice string) error {
 	if err == nil {
 		err = t.selectNamed()
 	}
-	switch {
-	case err == nil:
-	case t.lines.failure() != nil:
-		return t.lines.failure()
-	default:
+	if err != nil {
+		if failure := t.lines.failure(); failure != nil {
+			return failure
+		}
 		if errors.Is(err, errNoColumn) && advice == "" {
 			advice = t.columnAdvice()
 		}

@@ -152,8 +152,10 @@ func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) 
 	}
 	for _, ch := range due {
 		err := c.readDone()
+		if err == nil {
+			continue
+		}
 		switch {
-		case err == nil:
 		case errors.Is(err, errChanged):
 			left = append(left, ch)
 		case final(err):

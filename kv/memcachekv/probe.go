@@ -57,14 +57,15 @@ func (c *conn) readSettings() (settings, error) {
 		return set, err
 	}
 	version, ok := strings.CutPrefix(string(line), "VERSION ")
-	switch {
-	case ok:
-	case strings.HasPrefix(version, "ERROR Too many"):
-		return set, errors.New(version) // The server has too many connections, so a retry may succeed.
-	case strings.HasPrefix(version, "CLIENT_ERROR unauthenticated"):
-		return set, fmt.Errorf("%w: it requires a password (-Y)", errNotMemcached)
-	default:
-		return set, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
+	if !ok {
+		switch {
+		case strings.HasPrefix(version, "ERROR Too many"):
+			return set, errors.New(version) // The server has too many connections, so a retry may succeed.
+		case strings.HasPrefix(version, "CLIENT_ERROR unauthenticated"):
+			return set, fmt.Errorf("%w: it requires a password (-Y)", errNotMemcached)
+		default:
+			return set, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
+		}
 	}
 	// Version 1.6.13 is the first whose md (delete) command checks the CAS token.
 	var major, minor, patch int

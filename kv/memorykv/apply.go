@@ -349,24 +349,27 @@ func (m *Store) above(growth int, limit int64) bool {
 
 // count adds an entry to the statistics of live keys. uncount reverses that.
 func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
-	c := counts{1, int64(len(e.Key) + len(e.Value))}
-	switch {
-	case e.Deleted:
-	case e.Expires == 0:
-		s.lasting.add(c)
-	default:
-		s.expiring[table]++
-		m.expiring.add(e.Expires, c)
+	if e.Deleted {
+		return
 	}
+	c := counts{1, int64(len(e.Key) + len(e.Value))}
+	if e.Expires == 0 {
+		s.lasting.add(c)
+		return
+	}
+	s.expiring[table]++
+	m.expiring.add(e.Expires, c)
 }
 
 func (m *Store) uncount(s *shard, table uint32, r *record) {
-	switch c := r.live(); {
-	case c.keys == 0:
-	case r.expires == 0:
-		s.lasting.sub(c)
-	default:
-		s.expiring[table]--
-		m.expiring.sub(r.expires, c)
+	c := r.live()
+	if c.keys == 0 {
+		return
 	}
+	if r.expires == 0 {
+		s.lasting.sub(c)
+		return
+	}
+	s.expiring[table]--
+	m.expiring.sub(r.expires, c)
 }

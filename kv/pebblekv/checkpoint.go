@@ -45,13 +45,17 @@ func (l *loggedState) replay(batch []byte) error {
 }
 
 func (l *loggedState) apply(kind pebble.InternalKeyKind, key, value []byte) error {
-	switch {
-	case kind == pebble.InternalKeyKindLogData:
+	if kind == pebble.InternalKeyKindLogData {
 		if batch, ok := bytes.CutPrefix(key, []byte(checkpointMagic)); ok {
 			*l = loggedState{meta: map[string][]byte{}}
 			return l.replay(batch)
 		}
-	case l.meta == nil, bytes.Compare(key, metaKeys.End) >= 0:
+		return nil
+	}
+	if l.meta == nil || bytes.Compare(key, metaKeys.End) >= 0 {
+		return nil
+	}
+	switch {
 	case bytes.Equal(key, countsKey):
 		change, err := parseCounts(value)
 		l.counts.add(change)

@@ -180,10 +180,12 @@ func (c *config) prepareUnformatted() (dirState, error) {
 	began := slices.Contains(names, unfinished)
 	slices.Sort(names)
 	for _, name := range names {
-		switch {
-		case name == lockName, name == holderName, name == unfinished, c.isBystander(name):
-		case began && (name == databaseName || name == syncedName):
-		default:
+		isBookkeeping := name == lockName || name == holderName || name == unfinished
+		if isBookkeeping || c.isBystander(name) {
+			continue
+		}
+		isLeftover := began && (name == databaseName || name == syncedName)
+		if !isLeftover {
 			return c.restoreFormat(c.notAStore(name, names))
 		}
 	}

@@ -46,13 +46,14 @@ func (c client) send(ctx context.Context, commands ...*command) {
 }
 
 func (c client) exchange(ctx context.Context, commands []*command) {
-	switch {
-	case len(commands) == 0:
-	case c.cluster != nil:
-		c.cluster.exchange(ctx, commands)
-	default:
-		_ = c.standalone.exchange(ctx, commands) // The error is also stored in each command.
+	if len(commands) == 0 {
+		return
 	}
+	if c.cluster != nil {
+		c.cluster.exchange(ctx, commands)
+		return
+	}
+	_ = c.standalone.exchange(ctx, commands) // The error is also stored in each command.
 }
 
 // close closes all connections. No call may be in progress.

@@ -134,10 +134,12 @@ func (l *lane) interrupt(w *waiter, cause error) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.notePause(now)
+	if w.in == nil {
+		return
+	}
 	// A client that closed at once would never see a refusal. A flood of them must not lift the bound, though.
 	expiresUnseen := w.presence == closedAtOnce && errors.Is(cause, ErrExpired)
 	switch {
-	case w.in == nil:
 	case w.Required, expiresUnseen && l.running() < 2*l.bound.limit():
 		l.finish(now, w, nil)
 	default:

@@ -79,14 +79,15 @@ func (c *Chunks) Grow(n int) { c.last = slices.Grow(c.last, min(n, chunkBytes)) 
 // makeRoom prepares for appending n bytes to last.
 func (c *Chunks) makeRoom(n int) {
 	c.size += n
-	switch {
-	case n <= cap(c.last)-len(c.last):
-	case c.size <= chunkBytes:
-		c.last = slices.Grow(c.last, n)
-	default:
-		c.closeLast()
-		c.last = make([]byte, 0, chunkBytes)
+	if n <= cap(c.last)-len(c.last) {
+		return
 	}
+	if c.size <= chunkBytes {
+		c.last = slices.Grow(c.last, n)
+		return
+	}
+	c.closeLast()
+	c.last = make([]byte, 0, chunkBytes)
 }
 
 func (c *Chunks) addPart(part []byte) {

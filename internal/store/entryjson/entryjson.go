@@ -27,8 +27,10 @@ func AppendListed(dst []byte, e *kv.Entry, size int, withValue bool) []byte {
 	if t != collection.String {
 		dst = append(dst, `,"type":"`+t.String()+`"`...)
 	}
+	if !withValue {
+		return append(dst, '}')
+	}
 	switch {
-	case !withValue:
 	case t == collection.String:
 		dst = AppendString(append(dst, ','), e)
 	case !collection.IsStub(e.Value):

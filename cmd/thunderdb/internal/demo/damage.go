@@ -47,11 +47,12 @@ type outstanding struct {
 // newOutstanding returns the record of a fault, given its node's report from before it.
 func newOutstanding(before client.Member, file chaos.FileType, restarted bool) *outstanding {
 	o := &outstanding{node: before.Name, foundBefore: before.DamageFound, lastScrub: before.LastScrub}
-	switch {
-	case file != chaos.TableFile: // The restart verifies it.
-	case restarted:
+	if file != chaos.TableFile {
+		return o // The restart verifies it.
+	}
+	if restarted {
 		o.scrubsLeft = 1
-	default:
+	} else {
 		o.scrubsLeft = 2 // The first may have passed the file already.
 	}
 	return o

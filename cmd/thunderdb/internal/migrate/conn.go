@@ -211,8 +211,10 @@ func (c *conn) bulk(size int64) (string, error) {
 
 func (c *conn) read(depth int) (r reply, err error) {
 	kind, n, err := c.header()
+	if err != nil {
+		return reply{}, err
+	}
 	switch {
-	case err != nil:
 	case depth > maxReplyDepth:
 		err = errNotRESP
 	case kind == ':':

@@ -84,8 +84,10 @@ func (f *Follower) Run(stop context.Context) error {
 		return refusal
 	}
 	s, err := f.target.acquire(ctx, sourceName(f.source))
+	if err != nil {
+		return f.finish(ctx, err)
+	}
 	switch {
-	case err != nil:
 	case f.StartOver:
 		err = f.discard(ctx, s)
 	case s[fieldComplete] != "": // Clients may already be writing to the target.

@@ -109,15 +109,16 @@ func (l *Link) line() (string, error) {
 	for {
 		line, err := l.conn.in.ReadSlice('\n')
 		line = bytes.TrimSpace(line)
-		switch {
-		case err != nil:
+		if err != nil {
 			return "", err
-		case len(line) == 0:
-		case line[0] == '-':
-			return "", replyError(line[1:])
-		default:
-			return string(line), nil
 		}
+		if len(line) == 0 {
+			continue
+		}
+		if line[0] == '-' {
+			return "", replyError(line[1:])
+		}
+		return string(line), nil
 	}
 }
 

@@ -154,12 +154,13 @@ func (s *supervisor) run(args []string, orders <-chan order) (err error) {
 
 func (s *supervisor) outcome() Outcome {
 	outcome := Outcome{Stopped: s.enforced != running}
-	switch {
-	case s.status == nil:
-	case s.status.Signaled():
+	if s.status == nil {
+		return outcome
+	}
+	if s.status.Signaled() {
 		outcome.Code = 128 + int(s.status.Signal())
 		outcome.Interrupted = s.status.Signal() == syscall.SIGINT
-	default:
+	} else {
 		outcome.Code = s.status.ExitStatus()
 	}
 	return outcome
@@ -217,8 +218,10 @@ func (s *supervisor) reap() {
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		if errors.Is(err, syscall.EINTR) {
+			continue
+		}
 		switch {
-		case errors.Is(err, syscall.EINTR):
 		case pid <= 0:
 			return
 		case pid == s.pid && s.status == nil:
