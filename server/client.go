@@ -27,6 +27,10 @@ import (
 // authentication. It has the main methods of [client.Client]. Their errors match the same sentinels,
 // but are never a [client.Problem]. It does not retry, and leaves receipts empty. Each call to the cluster
 // times out after 10 seconds, or a little more for a large transaction. It is safe for concurrent use.
+//
+// It puts no limit on the size of a batch. It also accepts a few mistakes that [client.Client] rejects:
+// [client.KeepVersions] on a write or batch, an invalid replica count that the call does not use, and a batch
+// operation with both forms of its key or value.
 type Client struct {
 	mu      sync.RWMutex      // held for reading by each call, so that the node's shutdown waits for it
 	process *assembly.Process // nil while the node is not running

@@ -228,7 +228,7 @@ func outcomeOf(t *testing.T, db anyClient, key string, call parityCall) string {
 }
 
 // isRefusedOnlyOverHTTP reports whether a call is a mistake that the embedded client has always accepted. Accepting it in
-// both would hide the mistake, and rejecting it in both would break programs. docs/use/go.md lists these.
+// both would hide the mistake, and rejecting it in both would break programs. The comment of Client lists these.
 func isRefusedOnlyOverHTTP(call string) bool {
 	method, option, _ := strings.Cut(call, ", ")
 	isRead := method == "get" || method == "batch get"
