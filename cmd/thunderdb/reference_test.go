@@ -42,6 +42,8 @@ ThunderDB is configured with flags or environment variables; there is no configu
 The variable of --max-memory is THUNDERDB_MAX_MEMORY, and so on, unless a flag names another.
 A flag overrides its variable. An empty variable is ignored, unless it [must not be empty](#variables-that-must-not-be-empty).
 A variable that is one letter away from one of the command's is an error, unless that setting is given.
+A flag that takes one value is an error if you repeat it with another. Only the settings of serve and demo can be overridden that way,
+except for --data, --data-dir and --backup.
 Durations look like 90s, 12h or 7d (a day is 24 hours, and a plain number is seconds), and sizes like 64MiB.
 Run a command with --help for examples.
 Variables alone never make delete remove several keys: that takes --prefix, --start or --end on the command line.
