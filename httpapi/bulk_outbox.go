@@ -131,7 +131,8 @@ func (o *outbox) release() {
 func (o *outbox) started() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.writes > 0 || len(o.queue) > 0 && o.state != deliveryHeld
+	aboutToWrite := len(o.queue) > 0 && o.state != deliveryHeld
+	return o.writes > 0 || aboutToWrite
 }
 
 // broken returns the error that interrupted the response, or nil.

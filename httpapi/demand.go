@@ -59,7 +59,8 @@ func writeHeaders() map[string]writeHeader {
 func (s *Server) checkWriteHeaders(r *http.Request, onKey bool) error {
 	for name, values := range r.Header {
 		d, found := s.writeHeaders[name]
-		supported := onKey && (d.onKeys || d.onPut && r.Method == http.MethodPut)
+		onThisMethod := d.onKeys || (d.onPut && r.Method == http.MethodPut)
+		supported := onKey && onThisMethod
 		if !found || supported || r.Header[d.ignoredWith] != nil || isSupportedValue(r, name, values) {
 			continue
 		}

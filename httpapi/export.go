@@ -101,7 +101,8 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		s.logger.Warn("export failed", "error", shorten.Error(err))
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 	}
-	isExplained := isDamaged || x.begun && (errors.Is(err, client.ErrSnapshotLost) || isRevocation(err))
+	interrupted := x.begun && (errors.Is(err, client.ErrSnapshotLost) || isRevocation(err))
+	isExplained := isDamaged || interrupted
 	if isExplained && marked && r.Header.Get(headerErrorMarker) == "true" {
 		problem := s.problem(r, asFailure(err))
 		if isDamaged {

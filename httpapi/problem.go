@@ -24,7 +24,7 @@ const urnPrefix = "urn:thunderdb:problem:"
 // classify returns the code for a failure, and whether it is a write with an unknown outcome.
 func (f failure) classify() (code client.Code, unknown bool) {
 	code, unknown = errclass.Of(f.err, f.acked)
-	return code, unknown && f.write || f.unknown
+	return code, (unknown && f.write) || f.unknown
 }
 
 // describe returns a failure's text for responses that are not problem documents. If the outcome

@@ -7,7 +7,8 @@ import "github.com/thunderdb/thunderdb/kv"
 // safely send it to another node.
 func (s *Server) checkQuorum(need int) error {
 	current := s.node.Ring()
-	needsMajority := need == 0 || need == kv.All || current != nil && 2*need > current.Copies()
+	exceedsHalf := current != nil && 2*need > current.Copies()
+	needsMajority := need == 0 || need == kv.All || exceedsHalf
 	if !needsMajority {
 		return nil
 	}

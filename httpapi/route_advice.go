@@ -52,7 +52,8 @@ func withListingAdvice(f failure, r *http.Request) error {
 	query := r.URL.Query()
 	code, _ := f.classify()
 	noSuchKey := code.Status == http.StatusNotFound || len(f.key) == 0
-	if !noSuchKey || !query.Has("recurse") && !query.Has("keys") {
+	asksForListing := query.Has("recurse") || query.Has("keys")
+	if !noSuchKey || !asksForListing {
 		return f.err
 	}
 	listing := url.Values{"prefix": {string(f.key)}, "db": query["db"], "separator": query["separator"], "reverse": query["reverse"]}

@@ -122,12 +122,13 @@ func (p paramRules) check(query url.Values) error {
 func (p paramRules) checkUnread(name string, values []string) error {
 	folded := foldName(name)
 	for _, ours := range p.accepted {
-		if folded == foldName(ours) || len(ours) >= p.typosFrom && spelling.IsTypo(folded, foldName(ours)) {
+		isTypo := len(ours) >= p.typosFrom && spelling.IsTypo(folded, foldName(ours))
+		if folded == foldName(ours) || isTypo {
 			return invalid("unknown parameter %.64q; did you mean %q?", name, ours)
 		}
 	}
 	for _, option := range p.foreign {
-		harmless := p.onKey && option.harmlessOnKey || option.isNeutral(values)
+		harmless := (p.onKey && option.harmlessOnKey) || option.isNeutral(values)
 		if !harmless && option.matches(folded) {
 			return invalid("parameter %.64q is not supported here: %s", name, option.advice)
 		}

@@ -35,7 +35,8 @@ func (c *conn) block(job *service.Job) (resp.Value, error) {
 	w.timeout, _ = c.session.BlockTime(job)
 	defer w.end()
 	reply, err := c.session.Run(service.Blocking, job, &w)
-	switch w.end(); {
+	w.end()
+	switch {
 	case !errors.Is(err, txn.ErrUnblocked):
 		return reply, err
 	case w.left && w.reason == nil:

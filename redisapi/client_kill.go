@@ -127,7 +127,8 @@ func parseKillFilters(options [][]byte, caller int64) (filters []func(*conn) boo
 		case "user":
 			err = resp.Error("ERR CLIENT KILL USER is not supported: revoke the token to disconnect its clients")
 		case "skipme":
-			if skipMe = strings.EqualFold(value, "yes"); skipMe || strings.EqualFold(value, "no") {
+			skipMe = strings.EqualFold(value, "yes")
+			if skipMe || strings.EqualFold(value, "no") {
 				continue
 			}
 			fallthrough

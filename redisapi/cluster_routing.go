@@ -31,7 +31,9 @@ type keySlot struct {
 
 func (k *keySlot) addKey(key []byte) {
 	slot := keyhash.Slot(string(key))
-	k.crossed = k.crossed || k.hasKey && slot != k.slot
+	if k.hasKey && slot != k.slot {
+		k.crossed = true
+	}
 	k.slot = slot
 	k.hasKey = true
 }

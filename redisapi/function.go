@@ -35,7 +35,7 @@ func functionList(c *conn, args [][]byte) error {
 
 // functionFlush is FUNCTION FLUSH [SYNC | ASYNC].
 func functionFlush(c *conn, args [][]byte) error {
-	if len(args) > 3 || len(args) == 3 && !isFlushMode(args[2]) {
+	if len(args) > 3 || (len(args) == 3 && !isFlushMode(args[2])) {
 		return resp.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	c.out.OK()

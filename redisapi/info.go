@@ -104,10 +104,17 @@ func infoText(c *conn, names [][]byte) string {
 	for _, s := range sections() {
 		inAll := s.name != "Sentinel" // Monitoring tools that see this section mistake the node for a Sentinel.
 		byDefault := inAll && s.name != "Commandstats"
-		wanted := len(names) == 0 && byDefault || slices.ContainsFunc(names, func(arg []byte) bool {
-			word := strings.ToLower(string(arg))
-			return word == strings.ToLower(s.name) || word == "default" && byDefault || (word == "all" || word == "everything") && inAll
+		isNamed := slices.ContainsFunc(names, func(arg []byte) bool {
+			switch word := strings.ToLower(string(arg)); word {
+			case "default":
+				return byDefault
+			case "all", "everything":
+				return inAll
+			default:
+				return word == strings.ToLower(s.name)
+			}
 		})
+		wanted := isNamed || (len(names) == 0 && byDefault)
 		if !wanted {
 			continue
 		}

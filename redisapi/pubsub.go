@@ -61,7 +61,8 @@ func (c *conn) publishBatch() {
 	})
 	for i := range c.batch.calls {
 		call, count := &c.batch.calls[i], 0
-		if call.err = cmp.Or(call.err, err); call.err == nil {
+		call.err = cmp.Or(call.err, err)
+		if call.err == nil {
 			count, receivers = receivers[0], receivers[1:]
 		}
 		c.respond(resp.Int(count), call.err)

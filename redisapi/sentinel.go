@@ -44,7 +44,8 @@ func sentinelRows() []*row {
 func (t *table) allowPublicDiscovery() {
 	handshake := []string{"ping", "subscribe", "unsubscribe", "client|setname", "client|setinfo"}
 	for _, r := range t.rows {
-		if strings.HasPrefix(r.Name, "sentinel|") && r.Name != "sentinel|failover" || slices.Contains(handshake, r.Name) {
+		isLookup := strings.HasPrefix(r.Name, "sentinel|") && r.Name != "sentinel|failover"
+		if isLookup || slices.Contains(handshake, r.Name) {
 			r.flags |= noAuth
 		}
 	}
@@ -187,7 +188,11 @@ func splitAddr(addr string) (host, port string) {
 
 // isMaster reports whether Sentinel clients should accept this node. It cannot know which name they asked for.
 func (s *Server) isMaster() bool {
-	return s.node.Serves() != nil && time.Since(s.started) < startPatience || !s.sentinel.Isolated() && !s.service.Isolated()
+	starting := s.node.Serves() != nil && time.Since(s.started) < startPatience
+	if starting {
+		return true
+	}
+	return !s.sentinel.Isolated() && !s.service.Isolated()
 }
 
 // reportsMaster is isMaster for a reply. It remembers a negative answer for announcePromotion.

@@ -46,7 +46,7 @@ func selectsEvents(k kind, name []byte) bool {
 		"+slave", "+sentinel", "+reboot", "+replica-reconf-done", "+slave-reconf-done",
 	}
 	return slices.ContainsFunc(subscribed, func(channel string) bool {
-		return string(name) == channel || k == patterns && glob.Match(name, []byte(channel))
+		return string(name) == channel || (k == patterns && glob.Match(name, []byte(channel)))
 	})
 }
 
@@ -153,7 +153,8 @@ func (s sentinelEvents) Demoted(isolated bool) {
 // reconnect to the name's next node exit after an error reply.
 func (c *conn) failsOver(err error) bool {
 	code := resp.Error(err.Error()).Code()
-	if code != "CLUSTERDOWN" && code != "UNCERTAIN" || time.Since(c.discovery.kept) < keptFor {
+	isOutage := code == "CLUSTERDOWN" || code == "UNCERTAIN"
+	if !isOutage || time.Since(c.discovery.kept) < keptFor {
 		return false
 	}
 	abandoned := c.s.sentinel.Abandons(c.ctx, c.about.since)

@@ -81,7 +81,8 @@ func authenticate(c *conn, args [][]byte) error {
 func (c *conn) authorize(args [][]byte) error {
 	token := string(args[len(args)-1])
 	grant := c.s.authorize(token)
-	if grant == nil || len(args) == 2 && !grant.AcceptsUser(string(args[0])) {
+	namesUser := len(args) == 2
+	if grant == nil || (namesUser && !grant.AcceptsUser(string(args[0]))) {
 		return resp.Error("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.admit(token)
@@ -110,7 +111,8 @@ func hello(c *conn, args [][]byte) error {
 			}
 			rest = rest[3:]
 		case word == "SETNAME" && len(rest) >= 2:
-			if name = rest[1]; !printableName(name) {
+			name = rest[1]
+			if !printableName(name) {
 				return errClientName
 			}
 			rest = rest[2:]

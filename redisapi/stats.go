@@ -135,7 +135,8 @@ func (s *Server) memoryUsage() (used, limit int64) {
 func heapUsage() (used, limit int64) {
 	objects := []runtimemetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}} // unlike ReadMemStats, it pauses nothing
 	runtimemetrics.Read(objects)
-	if limit = debug.SetMemoryLimit(-1); limit == math.MaxInt64 {
+	limit = debug.SetMemoryLimit(-1)
+	if limit == math.MaxInt64 {
 		limit = 0
 	}
 	return int64(objects[0].Value.Uint64()), limit

@@ -37,7 +37,9 @@ func (k *keyTracking) noteReads(r *row, args [][]byte) {
 		t.pending = k.keysToTrack(t.pending, r, k.c.session.DB, args)
 	}
 	if q := k.c.tx.queue; r.Name == "exec" && q != nil {
-		t.caching = t.caching || t.optIn && slices.ContainsFunc(q.rows, func(r *row) bool { return r.Name == "client|caching" })
+		if t.optIn && slices.ContainsFunc(q.rows, func(r *row) bool { return r.Name == "client|caching" }) {
+			t.caching = true
+		}
 		for i := 0; i < len(q.rows) && t.tracksNext(); i++ {
 			t.pending = k.keysToTrack(t.pending, q.rows[i], q.calls[i].DB, q.calls[i].Args)
 		}

@@ -81,7 +81,8 @@ func (s *start) portSetsToTry(fields []string) []int {
 	if len(fields) == 0 || isFirstNode {
 		return []int{0}
 	}
-	mayBeOwnSeed := s.join.MayBootstrap() || used && former.number == 0
+	usedFirstSet := used && former.number == 0
+	mayBeOwnSeed := s.join.MayBootstrap() || usedFirstSet
 	return s.unreservedPortSets(former.number, mayBeOwnSeed, fields)
 }
 

@@ -57,8 +57,8 @@ func (s *Service) ParseCollection(t collection.Type, doc []byte, reserve func(by
 		return nil, true, s.Transactions.Enabled()
 	}
 	value, err = s.parseInline(t, doc, reserve)
-	large = errors.Is(err, client.ErrTooLarge) || err == nil && s.Transactions.Outgrown(&kv.Entry{Value: value, ContentType: t.ContentType()})
-	if large {
+	outgrown := err == nil && s.Transactions.Outgrown(&kv.Entry{Value: value, ContentType: t.ContentType()})
+	if outgrown || errors.Is(err, client.ErrTooLarge) {
 		return nil, true, s.Transactions.Enabled()
 	}
 	return value, false, err
@@ -99,7 +99,8 @@ func (s *Session) PutCollection(importing context.Context, op kv.Op, t collectio
 	}
 	in := s.StartImport(s.DB.Key(op.Key), t, op.If, "", 0, false)
 	reply := new(node.Reply)
-	if reply.Err = s.AddElements(importing, in, t, doc); reply.Err == nil {
+	reply.Err = s.AddElements(importing, in, t, doc)
+	if reply.Err == nil {
 		reply.Result = in.Commit(importing, op.Expires)
 	}
 	if reply.Err != nil {

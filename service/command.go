@@ -170,7 +170,9 @@ func (t *trace) operations(ops []kv.Op, replies []node.Reply) {
 		op, err := &ops[i], replies[i].Err
 		wrote := command.MayHaveWritten(op, &replies[i])
 		// An internal key holds a script's text.
-		t.wrote = t.wrote || wrote && namespace.Of(op.Key) != namespace.Internal && !command.Declined(op, &replies[i].Result)
+		if wrote && namespace.Of(op.Key) != namespace.Internal && !command.Declined(op, &replies[i].Result) {
+			t.wrote = true
+		}
 		switch {
 		case err == nil:
 		case wrote:
@@ -191,7 +193,8 @@ func (t *trace) transaction(err error) {
 	if t.script {
 		t.cause, t.last = nil, command.WriteFailure(err)
 	}
-	if err != nil && !errors.Is(err, kv.ErrRefused) || errors.Is(err, txn.ErrNoCPU) {
+	failed := err != nil && !errors.Is(err, kv.ErrRefused)
+	if failed || errors.Is(err, txn.ErrNoCPU) {
 		t.cause = err
 	}
 }

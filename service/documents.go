@@ -56,7 +56,8 @@ func (s *Service) BatchOp(e *client.BatchOp) (op kv.Op, err error) {
 
 // hasValue reports whether an element of a batch has a value that is not empty.
 func hasValue(e *client.BatchOp) bool {
-	return e.Value != nil && *e.Value != "" || len(e.ValueB64) > 0
+	hasText := e.Value != nil && *e.Value != ""
+	return hasText || len(e.ValueB64) > 0
 }
 
 // CheckTakesTTL returns an error for the operations that cannot apply a TTL.

@@ -147,7 +147,7 @@ func (s *Session) onlyKey(calls []Call) (stored []byte) {
 			return nil
 		}
 		its, ok := calls[i].Data.OnlyKey(calls[i].Args)
-		if !ok || i > 0 && !bytes.Equal(its, key) {
+		if !ok || (i > 0 && !bytes.Equal(its, key)) {
 			return nil
 		}
 		key = its

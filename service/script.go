@@ -212,7 +212,8 @@ func (sc *Scripting) checkManages() error {
 }
 
 func (sc *Scripting) flush(args [][]byte) (resp.Value, error) {
-	if len(args) > 3 || len(args) == 3 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[2]))) {
+	unknownMode := len(args) == 3 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[2])))
+	if len(args) > 3 || unknownMode {
 		return resp.Value{}, resp.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
 	if err := sc.checkManages(); err != nil {

@@ -126,7 +126,8 @@ func (m *attemptMeter) Use(k work.Kind, bytes int) error {
 	if m.lease == nil {
 		m.lease = m.pool.Empty(work.Small)
 	}
-	if m.exceeded = m.exceeded || need > m.pool.SmallBytes() || !m.lease.TryGrow(need); m.exceeded {
+	m.exceeded = m.exceeded || need > m.pool.SmallBytes() || !m.lease.TryGrow(need)
+	if m.exceeded {
 		return command.ErrRunAgain
 	}
 	return nil

@@ -50,7 +50,8 @@ func (z *Sizes) Refusals() int64 { return z.refused.Load() }
 
 // ValueRefusals returns how many requests were refused by the value limit, and when the last was.
 func (z *Sizes) ValueRefusals() (count int64, last time.Time) {
-	if count = z.values.Load(); count > 0 {
+	count = z.values.Load()
+	if count > 0 {
 		last = time.UnixMilli(z.lastValue.Load())
 	}
 	return count, last

@@ -189,7 +189,7 @@ func (b *batch) returnToOwner(o *outcome, g *background) (decides bool) {
 // wroteAny reports whether the attempt may have changed one of some keys.
 func (b *batch) wroteAny(names iter.Seq[string]) bool {
 	for name := range names {
-		if k := b.cache.Keys[name]; k == nil || b.committed && k.Seq == b.e.journal.Seq {
+		if k := b.cache.Keys[name]; k == nil || (b.committed && k.Seq == b.e.journal.Seq) {
 			return true
 		}
 	}

@@ -90,7 +90,7 @@ func (g *background) summarize(run *Tx, answer Answer) runSummary {
 		writtenBytes: run.used.written,
 		totalBytes:   run.used.read + run.used.written + answer.Len(),
 		readOnly:     !run.wrote() && run.block == nil && !pinned,
-		simultaneous: len(keys) <= 1 && !g.locked || onlyReread,
+		simultaneous: (len(keys) <= 1 && !g.locked) || onlyReread,
 		discarded:    run.reply.discarded,
 		hasRanges:    len(run.ranges) > 0,
 	}

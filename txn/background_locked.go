@@ -327,7 +327,7 @@ func (p *preparation) freezeIfExpiring() {
 	for _, private := range selectKeys(keys, (*cache.Key).Claimed) {
 		name := private.Name()
 		private.Seq = g.e.cache.Keys[name].Seq
-		if g.wanted[name].written || p.writes && needsFreezing(private) {
+		if g.wanted[name].written || (p.writes && needsFreezing(private)) {
 			g.lock(name, lockFrozen)
 		}
 	}

@@ -119,7 +119,7 @@ func (g *background) fixWrites(run *Tx, began int64) error {
 			continue
 		}
 		shared := e.heldKey(private.Entry.Key)
-		lost := shared == nil || g.frozenEarly && !sameCommit(private, shared)
+		lost := shared == nil || (g.frozenEarly && !sameCommit(private, shared))
 		if lost || !private.SameAs(cache.VisibleAt(&shared.Entry, g.effectiveTime(now)), g.w.now) {
 			changed = append(changed, private.Name())
 			continue
@@ -218,7 +218,7 @@ func (g *background) stale(run *Tx, private, shared *cache.Key, visible *kv.Entr
 	if written && run.versionsFixed && private.Next.Version.Compare(shared.Current().Version) <= 0 {
 		return true
 	}
-	boundToClaim := g.frozenAt != 0 || written && g.staged != nil
+	boundToClaim := g.frozenAt != 0 || (written && g.staged != nil)
 	if boundToClaim && !sameCommit(private, shared) {
 		return true
 	}

@@ -43,7 +43,8 @@ func runOperations(tx *Tx, args [][]byte) ([]byte, error) {
 // performNext decodes an operation on a key, and performs it. earlier is the size of the results before it.
 func (tx *Tx) performNext(key []byte, ops *Decoder, earlier int) (kv.Result, error) {
 	op := ops.Op()
-	if ops.Err() != nil || op.Verb == kv.Update && op.Change == nil {
+	lacksFunction := op.Verb == kv.Update && op.Change == nil
+	if ops.Err() != nil || lacksFunction {
 		return kv.Result{}, format.ErrMalformed
 	}
 	op.Key = key
@@ -211,7 +212,7 @@ const cellOverhead = 10
 
 // mayFitInline reports whether the inline form of a collection may be within a limit. It stops reading there.
 func mayFitInline(c *collection.Collection, limit int) bool {
-	if c.Len() > limit || !c.HasTTLs() && c.Size()-cellOverhead*c.Len() > limit {
+	if c.Len() > limit || (!c.HasTTLs() && c.Size()-cellOverhead*c.Len() > limit) {
 		return false
 	}
 	size := 0

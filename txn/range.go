@@ -38,7 +38,8 @@ type Range struct {
 func (r *Range) selects(key []byte) bool { return r.Only == nil || r.Only(key) }
 
 func (r *Range) exceeded(keys, size int) bool {
-	return size > r.MaxBytes || r.First == 0 && keys > r.MaxKeys
+	tooManyKeys := r.First == 0 && keys > r.MaxKeys
+	return size > r.MaxBytes || tooManyKeys
 }
 
 // rangeRead is the part of a range that a run depends on.

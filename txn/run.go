@@ -225,7 +225,7 @@ func (b *batch) lease(r *session.Request, tx *Tx, answer Answer) (*work.Lease, e
 	if blocks {
 		size = tx.block.Size()
 	}
-	if size <= work.Free || blocks && r.Waits() {
+	if size <= work.Free || (blocks && r.Waits()) {
 		return nil, nil
 	}
 	pool := b.l.cfg.Memory
@@ -298,7 +298,7 @@ func (b *batch) includeWrite(s *cache.Slot, earlier *kv.Entry, staged bool) {
 
 // earliest returns the earlier of two times, of which 0 is never.
 func earliest(a, b int64) int64 {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

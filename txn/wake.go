@@ -43,7 +43,8 @@ func (b *batch) serveWaiters(ctx context.Context, keys []string) {
 
 // full reports whether the attempt should serve no further waiters.
 func (b *batch) full() bool {
-	return b.bytes > batchBytes || len(b.outcomes) > 0 && time.Since(b.started) > batchTime
+	timeIsUp := len(b.outcomes) > 0 && time.Since(b.started) > batchTime
+	return b.bytes > batchBytes || timeIsUp
 }
 
 // wakeExpired makes the waiters run again whose keys have expired, because some must then fail.

@@ -97,7 +97,7 @@ func Of(err error, acked bool) (code client.Code, unknown bool) {
 		if errors.Is(err, r.err) && (r.also == nil || errors.Is(err, r.also)) {
 			code = codes[r.class]
 			serverFault := code.Status >= http.StatusInternalServerError || code.Status == http.StatusTooManyRequests
-			return code, r.unknown || acked && serverFault
+			return code, r.unknown || (acked && serverFault)
 		}
 	}
 	return codes[client.ErrInternal], true

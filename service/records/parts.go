@@ -30,7 +30,8 @@ func parsePiece(part, more []byte) (p piece, err error) {
 			return p, fmt.Errorf("part %.64s: want an integer from 1", part)
 		}
 	}
-	switch p.more = string(more) == "true"; {
+	p.more = string(more) == "true"
+	switch {
 	case more != nil && !p.more && string(more) != "false":
 		return p, fmt.Errorf("more %.64s: want true or false", more)
 	case p.more && p.part == 0:
@@ -82,7 +83,9 @@ func (p *partsParser) nextPart() error {
 	err := p.jsonParser.Next(&p.ahead)
 	same := err == nil && p.piece.typ == p.last.typ && p.piece.part > 1 && bytes.Equal(p.ahead.Key, p.key)
 	if same {
-		if p.last, p.expires = p.piece, p.ahead.Expires; p.last.part != want {
+		p.last = p.piece
+		p.expires = p.ahead.Expires
+		if p.last.part != want {
 			return validate.Invalid("part %d of the %s follows part %d; nothing was stored", p.last.part, p.last.typ, want-1)
 		}
 		return nil

@@ -42,7 +42,7 @@ func (x *expiries) set(key string, e *kv.Entry, now int64) {
 func (x *expiries) add(key string, e *kv.Entry, now int64) {
 	old, known := x.at[key]
 	switch {
-	case e.Deleted || e.Expires == 0 || known && old <= e.Expires:
+	case e.Deleted, e.Expires == 0, known && old <= e.Expires:
 		return
 	case !known && x.bytes > maxExpiryBytes:
 		if at := max(e.Expires, now+relistAfter); x.dropped == 0 || at < x.dropped {

@@ -64,7 +64,8 @@ func (c *cover) count(s Scope, delta int) (widened Scope, changed bool) {
 // outdated reports whether the cover should be rebuilt for a number of watched scopes, because it has
 // outgrown its limit or could be narrower.
 func (c *cover) outdated(scopes int) bool {
-	return c.bytes > maxCoverBytes || c.longest < maxScopeKey && scopes < c.built/2
+	couldBeNarrower := c.longest < maxScopeKey && scopes < c.built/2
+	return c.bytes > maxCoverBytes || couldBeNarrower
 }
 
 func (c *cover) wire() []wireScope {

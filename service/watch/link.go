@@ -134,7 +134,8 @@ func (s *session) runLink(ctx context.Context, l *link) {
 func (s *session) call(ctx context.Context, l *link, req request) (r reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if req.Node = s.node.Name(); l.name == req.Node {
+	req.Node = s.node.Name()
+	if l.name == req.Node {
 		return s.hub.source.serve(ctx, &req)
 	}
 	err = s.node.Ask(ctx, l.name, &req, &r)

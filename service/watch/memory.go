@@ -80,7 +80,8 @@ func (w *Watcher) queueIsFull() bool {
 
 // mayCharge reports whether the watcher may add a value of a size to the node's total.
 func (w *Watcher) mayCharge(size int) bool {
-	return w.held == 0 && w.fetching == 0 && size <= clientmem.Small || !w.s.hub.Memory.Full(clientmem.WatchEvents)
+	firstAndSmall := w.held == 0 && w.fetching == 0 && size <= clientmem.Small
+	return firstAndSmall || !w.s.hub.Memory.Full(clientmem.WatchEvents)
 }
 
 // mayTakeShared reports whether the watcher may take a value that others hold, instead of reading it again.
@@ -128,7 +129,8 @@ func (w *Watcher) refetch() bool {
 	reserved := 0
 	for _, key := range w.queue {
 		size := w.changes[key].size
-		if w.fetching == fetchKeys || reserved > 0 && reserved+size > maxHeld {
+		exceedsHeld := reserved > 0 && reserved+size > maxHeld
+		if w.fetching == fetchKeys || exceedsHeld {
 			break
 		}
 		if w.mayCharge(size) {

@@ -85,7 +85,8 @@ type recent struct {
 }
 
 func (r *recent) get(key string) (s state, ok bool) {
-	if s, ok = r.young[key]; !ok {
+	s, ok = r.young[key]
+	if !ok {
 		s, ok = r.old[key]
 	}
 	return s, ok
@@ -123,7 +124,8 @@ func (s *session) hinted(h *hint, now int64) {
 // reported reports whether watchers already have a hinted state that is not in seen.
 func (s *session) reported(d *dirty) bool {
 	_, known := s.seen.get(d.key)
-	if known || d.version.Wall().UnixMilli() >= s.progress || d.deleted && s.node.Evicts() {
+	mayBeEviction := d.deleted && s.node.Evicts()
+	if known || d.version.Wall().UnixMilli() >= s.progress || mayBeEviction {
 		return false
 	}
 	return s.dirty[d.key] == nil && !slices.ContainsFunc(s.reading, func(other *dirty) bool { return other.key == d.key })
@@ -297,11 +299,13 @@ func (s *session) publish(c *Change, d *dirty) {
 		return
 	}
 	groups := slices.Collect(s.watchers.match([]byte(c.stored)))
-	if !known && asker != nil && (len(groups) > 1 || len(groups) == 1 && len(groups[0]) > 1) {
+	severalWatchers := len(groups) > 1 || (len(groups) == 1 && len(groups[0]) > 1)
+	if !known && asker != nil && severalWatchers {
 		return // whether the others have it is unknown; if not, a hint follows
 	}
 	sameValue := c.digest != 0 && c.digest == last.digest
-	equal := known && last.deleted == c.Deleted && (c.Deleted || sameValue && c.Expires == last.expires)
+	sameContent := sameValue && c.Expires == last.expires
+	equal := known && last.deleted == c.Deleted && (c.Deleted || sameContent)
 	next := state{c.Version, c.Deleted, c.digest, c.Expires, s.joined, lastValue}
 	if repeated { // Only followers are told.
 		next.joined = last.joined

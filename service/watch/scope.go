@@ -47,7 +47,8 @@ func (x *index[V]) count(s Scope, delta int) {
 	if !s.Prefix {
 		return
 	}
-	if x.lengths[len(s.Key)] += delta; x.lengths[len(s.Key)] == 0 {
+	x.lengths[len(s.Key)] += delta
+	if x.lengths[len(s.Key)] == 0 {
 		delete(x.lengths, len(s.Key))
 	}
 	if len(x.sorted) != len(x.lengths) {

@@ -186,7 +186,8 @@ func (w *Watcher) newScan(since Cursor, silent bool) *scan {
 	if silent {
 		sc.since = derived.OnlyVolatile
 	}
-	sc.announced, sc.listed = silent || since != 0, !w.Prefix || silent && w.SkipScan
+	sc.announced = silent || since != 0
+	sc.listed = !w.Prefix || (silent && w.SkipScan)
 	if !w.Prefix {
 		sc.keys = []string{w.stored()}
 	}

@@ -91,7 +91,8 @@ func (p *parser) document() error {
 
 func (p *parser) element(section, index int) error {
 	r := p.request
-	if r.steps++; r.steps > p.limits.Steps {
+	r.steps++
+	if r.steps > p.limits.Steps {
 		return validate.Errorf(client.ErrTooLarge, "the transaction has more conditions and operations than the limit of %d", p.limits.Steps)
 	}
 	var o object
@@ -232,7 +233,9 @@ func (o *object) condition(s *step) error {
 		return errors.New("want a key and exactly one of exists, etag, not_etag, value, not_value, at_least and at_most")
 	}
 	f := given.first()
-	switch s.kind, s.operand = tests[f], o.values[f]; f {
+	s.kind = tests[f]
+	s.operand = o.values[f]
+	switch f {
 	case existsField:
 		s.operand = nil
 		if string(o.values[f]) == "false" {
@@ -286,7 +289,8 @@ func (o *object) operation(s *step) error {
 		}
 		s.ttl = ttl.Milliseconds()
 	}
-	switch s.contentType = o.values[contentTypeField]; {
+	s.contentType = o.values[contentTypeField]
+	switch {
 	case len(s.contentType) > 0:
 		return validate.ContentType(string(s.contentType))
 	case s.kind == opPut && o.binary&(1<<valueField) != 0:

@@ -112,7 +112,7 @@ func (e *SpaceEstimate) Measure(ctx context.Context, settled int) {
 func (e *SpaceEstimate) Refresh(ctx context.Context, period int, spawn func(func())) {
 	const idleEvery = 10
 	m := e.last.Load()
-	ampleAndIdle := m == nil || m.free > m.total/2 && m.settled == e.Grown
+	ampleAndIdle := m == nil || (m.free > m.total/2 && m.settled == e.Grown)
 	if ampleAndIdle && period%idleEvery != 0 {
 		return
 	}
@@ -162,7 +162,8 @@ func Margin(total int) int { return min(total/8, maxMargin) }
 // far, and shrinks says that the request also removes something.
 func (e *SpaceEstimate) Admit(growth, pending int, shrinks bool) error {
 	m := e.last.Load()
-	if m == nil || growth <= 0 || shrinks && growth <= smallGrowth {
+	negligible := growth <= 0 || (shrinks && growth <= smallGrowth)
+	if m == nil || negligible {
 		return nil
 	}
 	need := 2 * (growth + pending) // the journal holds a second copy until the write-back

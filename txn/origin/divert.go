@@ -107,7 +107,7 @@ func (d *Diverter) needsExecutor(op *kv.Op, r *kv.Result) bool {
 
 // ReadNeedsExecutor reports whether a Get has found a claim, or a large collection whose elements it wants.
 func ReadNeedsExecutor(op *kv.Op, found *kv.Entry) bool {
-	return claim.Is(found) || op.Change != nil && collection.TreeOf(found) != 0
+	return claim.Is(found) || (op.Change != nil && collection.TreeOf(found) != 0)
 }
 
 // mayShrink reports whether a full store has refused a command that the executor may accept.
@@ -290,7 +290,7 @@ func (d *Diverter) collect(ctx context.Context, ops []kv.Op, results []kv.Result
 	if k.err != nil {
 		return
 	}
-	if first := &ops[k.indexes[0]]; stays || first.Verb.IsWrite() && !d.Expects(first) {
+	if first := &ops[k.indexes[0]]; stays || (first.Verb.IsWrite() && !d.Expects(first)) {
 		d.hints.Add(first.Key, d.cfg.Node.Now(), hintMillis)
 	}
 }

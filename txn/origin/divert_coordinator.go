@@ -35,7 +35,8 @@ func (d *Diverter) InlineOnly(unbounded, bounded kv.Func) kv.Func {
 		} else {
 			next, answer, err = unbounded(old, args, now)
 		}
-		if errors.Is(err, ErrOutgrown) || err == nil && enabled && d.needsPages(old, next, args) {
+		needsPages := err == nil && enabled && d.needsPages(old, next, args)
+		if needsPages || errors.Is(err, ErrOutgrown) {
 			return reserve(old), []byte(outgrown), nil
 		}
 		return next, answer, err

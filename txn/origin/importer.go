@@ -54,7 +54,8 @@ func NewImport(client ImportClient, key []byte, t collection.Type, cond *kv.Cond
 // Add appends an element, whose bytes must not change afterwards.
 func (i *Import) Add(ctx context.Context, e collection.Element) (err error) {
 	size := len(e.Name) + len(e.Value)
-	if len(i.pending) == format.PartElements || len(i.pending) > 0 && i.pendingBytes+size > 4*format.PartBytes {
+	overflows := len(i.pending) > 0 && i.pendingBytes+size > 4*format.PartBytes
+	if len(i.pending) == format.PartElements || overflows {
 		_, err = i.do(ctx, addAction, 0)
 	}
 	i.pending = append(i.pending, e)

@@ -293,7 +293,8 @@ func (o *Origin) conclude(out *outgoing, began time.Time, reply *format.Reply, e
 	defer o.client.mu.Unlock()
 	o.lastErr = err
 	o.exchanged = time.Now()
-	if format.IsNotApplied(err) || err == nil && reply.Ignored {
+	ignored := err == nil && reply.Ignored
+	if ignored || format.IsNotApplied(err) {
 		o.unsend(out, err)
 	}
 	switch {

@@ -106,7 +106,8 @@ func (r *Recorder) serve(req *request) (a answer, ok bool) {
 	defer r.mu.Unlock()
 	s := r.snapshots[req.snapshot]
 	needsSnapshot := req.action == cut || req.action == collect
-	if r.epoch == 0 || req.epoch != r.epoch || needsSnapshot && s == nil {
+	otherEpoch := r.epoch == 0 || req.epoch != r.epoch
+	if otherEpoch || (needsSnapshot && s == nil) {
 		return answer{}, false
 	}
 	switch req.action {

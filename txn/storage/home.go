@@ -95,7 +95,8 @@ func newPlacement(r *ring.Ring, self string) *Placement {
 	hasHome := map[int]bool{}
 	for j := range claim.Journal(claim.Journals) {
 		replicas := r.Replicas(r.Partition(format.HeadKey(j)))
-		if j == 0 || len(replicas) > 0 && !hasHome[replicas[0]] {
+		hasNewOwner := len(replicas) > 0 && !hasHome[replicas[0]]
+		if j == 0 || hasNewOwner {
 			p.Homes = append(p.Homes, j)
 		}
 		if len(replicas) > 0 {

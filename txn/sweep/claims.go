@@ -65,7 +65,7 @@ func FindClaims(ctx context.Context, n Member, store kv.Store, question *format.
 			continue
 		}
 		s, built := summaries.Summary(next)
-		if !built || s.Claims > 0 && summaries.Timed(ctx, next, collect) != nil {
+		if !built || (s.Claims > 0 && summaries.Timed(ctx, next, collect) != nil) {
 			return nil
 		}
 	}

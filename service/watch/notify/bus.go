@@ -148,7 +148,8 @@ func (b *Bus) Receive(m *kv.Op) {
 	flags, _ := binary.Uvarint(m.Value)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch b.updateLinks(); m.ContentType {
+	b.updateLinks()
+	switch m.ContentType {
 	case listenType:
 		b.linkTo(string(m.Key)).interest = interest{Flags(flags), time.Now().Add(lease)}
 	case settingType:

@@ -75,7 +75,8 @@ func (b *Bus) send(messages []kv.Op, patience time.Duration) {
 
 // post queues messages. The caller holds mu.
 func (b *Bus) post(l *link, messages ...kv.Op) delivery {
-	if b.stopped || l.bytes > 4*maxQueued || l.bytes > maxQueued && time.Since(l.progress) > callTimeout/2 {
+	backedUp := l.bytes > maxQueued && time.Since(l.progress) > callTimeout/2
+	if b.stopped || l.bytes > 4*maxQueued || backedUp {
 		b.warn(l, "too many are queued")
 		return delivery{}
 	}

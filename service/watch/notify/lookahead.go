@@ -41,7 +41,8 @@ func (r *reaper) lookAhead(ctx context.Context) {
 	r.look.since = since
 	scans := r.timers.TakeScanTimes(now + lookLead)
 	for p, due := range scans {
-		if r.look.late[p] || due != 0 && due <= now {
+		isDue := due != 0 && due <= now
+		if r.look.late[p] || isDue {
 			r.timers.Rescan(due, p)
 			delete(scans, p)
 		}

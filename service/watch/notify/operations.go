@@ -73,7 +73,8 @@ func (b *Bus) ReportOnly(classes Flags, ops []kv.Op, result func(i int) *kv.Resu
 
 func (b *Bus) addOperation(l *Log, op *kv.Op, r *kv.Result) {
 	add := func(class Flags, name string) { l.Add(Event{Class: class, Name: name, Key: op.Key}) }
-	if op.Verb == kv.Get && op.If == nil && (r.Computed && !r.Existed || errors.Is(r.Err, kv.ErrNotFound)) {
+	missing := (r.Computed && !r.Existed) || errors.Is(r.Err, kv.ErrNotFound)
+	if op.Verb == kv.Get && op.If == nil && missing {
 		add(Miss, "keymiss")
 	}
 	if r.Err != nil || !op.Verb.IsWrite() {

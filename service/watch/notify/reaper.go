@@ -70,7 +70,8 @@ func (b *Bus) expiryOf(e kv.Entry) expiry {
 	if c, claimed := claim.Parse(&e); claimed {
 		e = c.Entry
 	}
-	switch claim.Unwrap(&e); {
+	claim.Unwrap(&e)
+	switch {
 	case !b.Reports(e.Expires) || namespace.Of(e.Key) == namespace.Internal:
 		return expiry{}
 	case !e.Deleted && collection.KeyExpiry(&e) != e.Expires:

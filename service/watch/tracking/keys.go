@@ -192,7 +192,8 @@ func (c *Client) forget(e *entry) {
 	}
 	delete(c.keys, e)
 	c.t.release(itemBytes)
-	if e.clients = slices.DeleteFunc(e.clients, func(other *Client) bool { return other == c }); len(e.clients) == 0 {
+	e.clients = slices.DeleteFunc(e.clients, func(other *Client) bool { return other == c })
+	if len(e.clients) == 0 {
 		c.t.drop(e)
 	}
 }
