@@ -335,7 +335,8 @@ func TestIncrementalExportReportsItsStartAndRefusesABadSince(t *testing.T) {
 	f := newFake(t)
 	var since int64
 	f.list = func(req node.ListRequest) error {
-		if since = req.Since; since < 1_000_000_000_000 {
+		since = req.Since
+		if since < 1_000_000_000_000 {
 			return node.ErrSince
 		}
 		return nil

@@ -83,7 +83,8 @@ func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	}
 	reply.Receipt = receiptOf(op.Need)
 	if do := field(f, &f.do); do != nil {
-		if reply.Err = do(ctx, op); reply.Err != nil {
+		reply.Err = do(ctx, op)
+		if reply.Err != nil {
 			reply.Receipt.Answered = field(f, &f.acked)
 			return reply
 		}

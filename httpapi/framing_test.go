@@ -83,7 +83,8 @@ func FuzzTwoEnds(f *testing.F) {
 			if resp.StatusCode < 200 {
 				continue
 			}
-			if answered++; answered > len(methods) || len(methods) == 1 && resp.StatusCode < 400 {
+			answered++
+			if answered > len(methods) || len(methods) == 1 && resp.StatusCode < 400 {
 				t.Fatalf("request %d of %d: got %s, want the ambiguous request refused and no later one answered",
 					answered, len(methods), resp.Status)
 			}

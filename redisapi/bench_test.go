@@ -31,7 +31,8 @@ type replay struct {
 }
 
 func (r *replay) Read(p []byte) (int, error) {
-	if r.left--; r.left < 0 {
+	r.left--
+	if r.left < 0 {
 		return 0, io.EOF
 	}
 	return copy(p, r.pipeline), nil

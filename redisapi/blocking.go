@@ -67,7 +67,9 @@ func (w *waiter) Gone() <-chan struct{} {
 	}
 	c := w.c
 	c.out.Flush() // the replies to earlier commands
-	w.gone, w.expired, w.ending = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	w.gone = make(chan struct{})
+	w.expired = make(chan struct{})
+	w.ending = make(chan struct{})
 	w.expire = sync.OnceFunc(func() { close(w.expired) })
 	c.subs.yield()
 	w.reading.Go(func() {
@@ -113,7 +115,8 @@ func (w *waiter) end() {
 	}
 	c.subs.resume()
 	c.setWaiting(nil)
-	w.gone, c.timing.blocked = nil, time.Since(w.began)
+	w.gone = nil
+	c.timing.blocked = time.Since(w.began)
 }
 
 func (c *conn) setWaiting(w *waiter) {

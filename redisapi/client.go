@@ -128,7 +128,9 @@ func (c *conn) info() string {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a, now, resp := &c.about, time.Now(), 2
+	a := &c.about
+	now := time.Now()
+	resp := 2
 	if a.resp3 {
 		resp = 3
 	}

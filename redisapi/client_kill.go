@@ -73,7 +73,8 @@ func clientKill(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	options, byAddress := args[2:], len(args) == 3
+	options := args[2:]
+	byAddress := len(args) == 3
 	if byAddress {
 		options = [][]byte{[]byte("addr"), args[2], []byte("skipme"), []byte("no")}
 	}

@@ -85,9 +85,11 @@ func clusterInfo(c *conn, _ [][]byte) error {
 	for _, shard := range t.shards {
 		servers += len(shard.Replicas)
 	}
-	state, assigned := "ok", keyhash.Slots
+	state := "ok"
+	assigned := keyhash.Slots
 	if masters == 0 {
-		state, assigned = "fail", 0
+		state = "fail"
+		assigned = 0
 	}
 	lines := []string{
 		"cluster_state:" + state, fmt.Sprint("cluster_slots_assigned:", assigned), fmt.Sprint("cluster_slots_ok:", assigned),

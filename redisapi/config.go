@@ -89,11 +89,17 @@ func configSet(c *conn, args [][]byte) error {
 			events = &flags
 			continue
 		case "slowlog-log-slower-than":
-			target, low, high = &c.s.service.Top.SlowLog.Micros, -1, math.MaxInt64
+			target = &c.s.service.Top.SlowLog.Micros
+			low = -1
+			high = math.MaxInt64
 		case latencySetting:
-			target, low, high = &c.s.stats.latency.threshold, 0, math.MaxInt64
+			target = &c.s.stats.latency.threshold
+			low = 0
+			high = math.MaxInt64
 		case "slowlog-max-len":
-			target, low, high = &c.s.service.Top.SlowLog.MaxLen, 0, top.MaxSlowLen
+			target = &c.s.service.Top.SlowLog.MaxLen
+			low = 0
+			high = top.MaxSlowLen
 		default:
 			return resp.Error(fmt.Sprintf("ERR CONFIG SET does not support '%.128s': configure nodes with the flags of thunderdb serve", pair[0]))
 		}

@@ -86,6 +86,7 @@ func (c *conn) dismiss() {
 
 // hangUp sends no further replies, and starts no further commands.
 func (c *conn) hangUp() {
-	c.repliesOff, c.out.Mute = true, true
+	c.repliesOff = true
+	c.out.Mute = true
 	c.quit.Store(true)
 }

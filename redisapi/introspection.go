@@ -53,7 +53,8 @@ func commandInfo(c *conn, args [][]byte) error {
 
 // describeCommand writes a command's entry in the COMMAND INFO reply, or null if the command is unknown.
 func (c *conn) describeCommand(name string) {
-	r, parts := c.s.commands.ByName[name], c.s.commands.Subcommands[name]
+	r := c.s.commands.ByName[name]
+	parts := c.s.commands.Subcommands[name]
 	if r == nil && parts == nil {
 		c.out.Null()
 		return
@@ -159,7 +160,8 @@ func commandDocs(c *conn, args [][]byte) error {
 
 // document writes the name and the description of a command.
 func (c *conn) document(name string) {
-	r, parts := c.s.commands.ByName[name], c.s.commands.Subcommands[name]
+	r := c.s.commands.ByName[name]
+	parts := c.s.commands.Subcommands[name]
 	c.out.String(name)
 	switch {
 	case r == nil:

@@ -40,7 +40,8 @@ type invalidations struct {
 func (v *invalidations) configure(target *redirection, noLoop bool) {
 	v.mu.Lock()
 	old := v.target
-	v.target, v.noLoop = target, noLoop
+	v.target = target
+	v.noLoop = noLoop
 	v.written.missChanges()
 	v.mu.Unlock()
 	old.stop()

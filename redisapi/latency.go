@@ -38,7 +38,8 @@ func (m *latencyMonitor) observe(took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.worst = max(m.worst, millis)
-	if now, last := time.Now().Unix(), len(m.samples)-1; last >= 0 && m.samples[last].second == now {
+	now := time.Now().Unix()
+	if last := len(m.samples) - 1; last >= 0 && m.samples[last].second == now {
 		m.samples[last].millis = max(m.samples[last].millis, millis)
 	} else {
 		m.samples = append(m.samples[max(0, len(m.samples)+1-latencySamples):], latencySample{now, millis})
@@ -84,10 +85,13 @@ func latencyReset(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	m, events := &c.s.stats.latency, 0
+	m := &c.s.stats.latency
+	events := 0
 	if len(args) == 2 || slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent }) {
 		m.mu.Lock()
-		events, m.samples, m.worst = min(1, len(m.samples)), nil, 0
+		events = min(1, len(m.samples))
+		m.samples = nil
+		m.worst = 0
 		m.mu.Unlock()
 	}
 	c.out.Int(int64(events))
@@ -120,7 +124,8 @@ func latencyHistogram(c *conn, args [][]byte) error {
 	for _, r := range c.s.commands.rows {
 		container, _, _ := strings.Cut(r.Name, "|")
 		if n := r.tally.sinceReset(); n.calls > 0 && (len(args) == 2 || named[r.Name] || named[container]) {
-			names, counts = append(names, r.Name), append(counts, n)
+			names = append(names, r.Name)
+			counts = append(counts, n)
 		}
 	}
 	c.out.Map(len(names))

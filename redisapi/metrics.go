@@ -63,7 +63,8 @@ func (t *tally) counts() callCounts {
 }
 
 func (t *tally) sinceReset() callCounts {
-	old, now := t.atReset.Load(), t.counts()
+	old := t.atReset.Load()
+	now := t.counts()
 	if old == nil {
 		return now
 	}
@@ -116,7 +117,8 @@ func (s *Server) Collect(to chan<- prometheus.Metric) {
 
 // collect sends the command's latency histogram, unless the command has never been called.
 func (r *row) collect(desc *prometheus.Desc, to chan<- prometheus.Metric) {
-	count, upTo := uint64(0), make(map[float64]uint64, buckets)
+	count := uint64(0)
+	upTo := make(map[float64]uint64, buckets)
 	for i := range r.tally.took {
 		count += r.tally.took[i].Load()
 		if i < buckets {

@@ -60,10 +60,12 @@ func (c *conn) publishBatch() {
 		return nil
 	})
 	for i := range c.batch.calls {
-		call, count := &c.batch.calls[i], 0
+		call := &c.batch.calls[i]
+		count := 0
 		call.err = cmp.Or(call.err, err)
 		if call.err == nil {
-			count, receivers = receivers[0], receivers[1:]
+			count = receivers[0]
+			receivers = receivers[1:]
 		}
 		c.respond(resp.Int(count), call.err)
 	}

@@ -124,7 +124,8 @@ func compareStreams(t *testing.T, protocol string, keys []string, ours func(args
 		want, got := theirs.do(t, args...), ours(args...)
 		if at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(keys, arg) }); at >= 0 {
 			key := args[at]
-			if miscounted[key] = args[0] != "DEL" && (miscounted[key] || miscounts(args, want)); miscounted[key] {
+			miscounted[key] = args[0] != "DEL" && (miscounted[key] || miscounts(args, want))
+			if miscounted[key] {
 				want, got = groupProgress.ReplaceAllString(want, ""), groupProgress.ReplaceAllString(got, "")
 			}
 		}

@@ -145,7 +145,8 @@ func TestRepliesToRandomCommandsMatchRedis(t *testing.T) {
 				if len(args) > 1 {
 					t.Logf("the key holds %q, there %q", ours.do(t, "GET", args[1]), theirs.do(t, "GET", args[1]))
 				}
-				if wrong++; wrong > 12 {
+				wrong++
+				if wrong > 12 {
 					return
 				}
 				for _, both := range []*raw{theirs, ours} {

@@ -73,7 +73,8 @@ type sentinelEvents struct{ *Server }
 // so a client that reacts to any with a lookup finds the new node.
 func (s sentinelEvents) Switched(sw discovery.Switch) {
 	s.logger.Info("a Sentinel name has moved", "name", sw.Name, "from", sw.From, "to", sw.To)
-	from, to := eventAddr(sw.From), eventAddr(sw.To)
+	from := eventAddr(sw.From)
+	to := eventAddr(sw.To)
 	master := fmt.Sprintf("master %s %s", sw.Name, from)
 	for _, p := range []port{sentinelPort, redisPort} {
 		if sw.Failed {

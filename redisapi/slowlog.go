@@ -26,9 +26,11 @@ func slowLogGet(c *conn, args [][]byte) (err error) {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	count, fields := int64(10), 6
+	count := int64(10)
+	fields := 6
 	if len(args) == 4 && bytes.EqualFold(args[3], []byte("withtimes")) {
-		args, fields = args[:3], 7
+		args = args[:3]
+		fields = 7
 	}
 	if len(args) > 3 {
 		return command.ArityError("slowlog|get")

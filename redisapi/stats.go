@@ -107,7 +107,8 @@ func (s *Server) sampleRate(ctx context.Context) {
 	tick := time.NewTimer(sleep.Aligned(time.Second))
 	defer tick.Stop()
 	for {
-		before, began := s.processed(), time.Now()
+		before := s.processed()
+		began := time.Now()
 		select {
 		case <-ctx.Done():
 			return
@@ -172,7 +173,9 @@ func humanBytes(n int64) string {
 }
 
 func infoStats(c *conn) []string {
-	s, subscribed, failed := &c.s.stats, c.s.subscribers.sizes(), int64(0)
+	s := &c.s.stats
+	subscribed := c.s.subscribers.sizes()
+	failed := int64(0)
 	for _, n := range s.errorCounts() {
 		failed += n
 	}

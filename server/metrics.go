@@ -104,7 +104,8 @@ func storeMetrics(n *node.Node) *metrics {
 		gauge("thunderdb_store_size_bytes", "Total capacity of the store in bytes. Absent if it is unknown."),
 	}, func() ([]float64, error) {
 		held := n.Stats()
-		free, size := math.NaN(), math.NaN()
+		free := math.NaN()
+		size := math.NaN()
 		if f, total := n.Room(); total > 0 {
 			free = float64(f)
 			size = float64(total)

@@ -32,7 +32,8 @@ func expectEvents(t *testing.T, db watchable, opts client.WatchOptions) func(wan
 		t.Helper()
 		for len(want) > 0 {
 			var err error
-			if e, err, _ = next(); e.Kind == client.EventProgress {
+			e, err, _ = next()
+			if e.Kind == client.EventProgress {
 				continue
 			}
 			got := strings.TrimSpace(fmt.Sprintf("%s %s %s%s%s", e.Kind, e.RawKey(), e.Type, e.RawValue(), e.Cause))

@@ -63,7 +63,10 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 	if err != nil {
 		return nil, false, err
 	}
-	s.request.Method, s.request.Name, s.request.Args, s.request.DB = "", row.Name, args, s.DB
+	s.request.Method = ""
+	s.request.Name = row.Name
+	s.request.Args = args
+	s.request.DB = s.DB
 	if row.data == nil && row.script == nil {
 		wrote, err = s.flushCommand(row, args[1:])
 		return append(dst, `"OK"`...), wrote, err
@@ -164,10 +167,12 @@ func (t *trace) operations(ops []kv.Op, replies []node.Reply) {
 	}
 	t.sent = true
 	if t.script {
-		t.cause, t.last = nil, command.Failure(ops, replies)
+		t.cause = nil
+		t.last = command.Failure(ops, replies)
 	}
 	for i := range replies {
-		op, err := &ops[i], replies[i].Err
+		op := &ops[i]
+		err := replies[i].Err
 		wrote := command.MayHaveWritten(op, &replies[i])
 		// An internal key holds a script's text.
 		if wrote && namespace.Of(op.Key) != namespace.Internal && !command.Declined(op, &replies[i].Result) {
@@ -189,9 +194,11 @@ func (t *trace) transaction(err error) {
 	if t == nil {
 		return
 	}
-	t.sent, t.wrote = true, t.wrote || command.MayHaveCommitted(err)
+	t.sent = true
+	t.wrote = t.wrote || command.MayHaveCommitted(err)
 	if t.script {
-		t.cause, t.last = nil, command.WriteFailure(err)
+		t.cause = nil
+		t.last = command.WriteFailure(err)
 	}
 	failed := err != nil && !errors.Is(err, kv.ErrRefused)
 	if failed || errors.Is(err, txn.ErrNoCPU) {

@@ -95,7 +95,8 @@ func DefaultType(b64 []byte) string {
 // BatchResult returns the result of an element of a batch. If it has failed, reply.Err says why, and the
 // caller sets Error. ValueB64 may refer to the reply's value.
 func BatchResult(op *kv.Op, reply *node.Reply) client.BatchResult {
-	r, e := client.BatchResult{Op: op.Verb.String(), Status: http.StatusNoContent}, &reply.Entry
+	r := client.BatchResult{Op: op.Verb.String(), Status: http.StatusNoContent}
+	e := &reply.Entry
 	r.Key, r.KeyB64 = jsonvalue.TextOrBytes(op.Key)
 	if reply.Err == nil && op.Verb == kv.Get {
 		r.Type, reply.Err = jsonvalue.Render(e)
@@ -105,7 +106,8 @@ func BatchResult(op *kv.Op, reply *node.Reply) client.BatchResult {
 		code, _ := errclass.Of(reply.Err, false)
 		r.Status = code.Status
 	case op.Verb == kv.Get:
-		r.Status, r.ETag = http.StatusOK, ETag(e.Version)
+		r.Status = http.StatusOK
+		r.ETag = ETag(e.Version)
 		r.Value, r.ValueB64 = jsonvalue.TextOrBytes(e.Value)
 	case op.Verb == kv.Put:
 		r.ETag = ETag(e.Version)

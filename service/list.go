@@ -35,7 +35,8 @@ const (
 
 // CheckRange returns an error unless a client may list all keys that a request selects.
 func CheckRange(g *auth.Grant, req *node.ListRequest) error {
-	allowed, asked := kv.PrefixRange(g.Prefix), kv.Range{Start: req.Start, End: req.End}
+	allowed := kv.PrefixRange(g.Prefix)
+	asked := kv.Range{Start: req.Start, End: req.End}
 	if both := asked.Intersect(allowed); bytes.Equal(both.Start, asked.Start) && bytes.Equal(both.End, asked.End) {
 		return g.Check(auth.Read)
 	}
@@ -187,7 +188,8 @@ func (s *Session) DeleteListed(page *node.Page) error {
 func deletesOf(page *node.Page) []kv.Op {
 	ops := make([]kv.Op, len(page.Entries))
 	for i := range ops {
-		ops[i].Verb, ops[i].Key = kv.Delete, namespace.ID(page.Entries[i].DB).Key(page.Entries[i].Key)
+		ops[i].Verb = kv.Delete
+		ops[i].Key = namespace.ID(page.Entries[i].DB).Key(page.Entries[i].Key)
 	}
 	return ops
 }

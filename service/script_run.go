@@ -77,7 +77,9 @@ func (r *scriptRun) complete() (done command.Outcome, err error) {
 		}
 		switch key, wrong := errors.AsType[command.WrongKeyError](err); {
 		case wrong:
-			r.job.Key, r.guesses, r.slow = []byte(key), r.guesses+1, slowToCompile
+			r.job.Key = []byte(key)
+			r.guesses++
+			r.slow = slowToCompile
 		case errors.Is(err, command.ErrSecondKey):
 			r.needsExecutor = true
 		case errors.Is(err, command.ErrRunAgain) && route == QuickScript:
@@ -170,7 +172,8 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 
 func (r *scriptRun) runRemotely(quick bool) (command.Outcome, error) {
 	r.job.Quick = quick
-	op, size := r.job.Update(), 0
+	op := r.job.Update()
+	size := 0
 	for _, arg := range op.Change.Args {
 		size += len(arg) + 64
 	}

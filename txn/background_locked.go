@@ -184,8 +184,10 @@ func (p *preparation) claim() error {
 func (p *preparation) dropIfStale(name string, private *cache.Key) {
 	e := p.g.e
 	shared := e.cache.Keys[name]
+	if shared == nil || shared.Leaving() {
+		return
+	}
 	switch {
-	case shared == nil, shared.Leaving():
 	case !shared.Claimed():
 		if shared.Stored != private.Stored {
 			e.cache.DropKey(shared)

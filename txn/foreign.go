@@ -99,14 +99,14 @@ type scope struct {
 func (tx *Tx) enterGroup(key []byte) bool {
 	s := &tx.scope
 	g := format.GroupOfStored(key)
-	switch {
-	case s.system, g == s.group:
-	case tx.w.journal != 0:
+	if s.system || g == s.group {
+		return true
+	}
+	if tx.w.journal != 0 {
 		tx.Abort(format.ErrSpans)
 		return false
-	default:
-		s.span(g)
 	}
+	s.span(g)
 	return true
 }
 

@@ -400,8 +400,10 @@ func (tx *Tx) execute(program Program, r *session.Request) (answer Answer) {
 	}
 	defer func() {
 		cause := recover()
+		if cause == nil {
+			return
+		}
 		switch {
-		case cause == nil:
 		case tx.guesses.made:
 			tx.Abort(errMissed)
 		case tx.err == nil: // otherwise the program has seen missing data

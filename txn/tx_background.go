@@ -42,11 +42,12 @@ func (tx *Tx) Interrupted() <-chan struct{} {
 
 // noteVersionRead records that the program has seen the version of a key, which may be nil.
 func (tx *Tx) noteVersionRead(k *cache.Key) {
-	switch {
-	case k == nil || !tx.InBackground():
-	case k.Next == nil:
+	if k == nil || !tx.InBackground() {
+		return
+	}
+	if k.Next == nil {
 		k.Private.VersionRead = true
-	default:
+	} else {
 		tx.versionsFixed = true
 	}
 }

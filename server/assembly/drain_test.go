@@ -75,7 +75,8 @@ func TestDrainContinuesWhileItCanHelp(t *testing.T) {
 			func() func(f *fakeDrainable) error {
 				tries := 0
 				return func(f *fakeDrainable) error {
-					if tries++; tries < 5 {
+					tries++
+					if tries < 5 {
 						return node.ErrBusy
 					}
 					close(f.left)

@@ -59,10 +59,12 @@ func (p *partsParser) Next(rec *node.Record) error {
 	for p.last.more {
 		_ = p.nextPart() // the record was skipped, or has already failed
 	}
-	need, create := rec.Need, rec.Create
+	need := rec.Need
+	create := rec.Create
 	err := p.aheadErr
 	if p.haveAhead {
-		*rec, p.haveAhead = p.ahead, false
+		*rec = p.ahead
+		p.haveAhead = false
 	} else {
 		err = p.jsonParser.Next(rec)
 	}
@@ -72,8 +74,11 @@ func (p *partsParser) Next(rec *node.Record) error {
 	if err != nil || p.piece.typ == collection.String {
 		return err
 	}
-	p.key, p.last, p.expires = bytes.Clone(rec.Key), p.piece, rec.Expires
-	rec.Key, rec.Store = p.key, p.store
+	p.key = bytes.Clone(rec.Key)
+	p.last = p.piece
+	p.expires = rec.Expires
+	rec.Key = p.key
+	rec.Store = p.store
 	return nil
 }
 
@@ -90,7 +95,9 @@ func (p *partsParser) nextPart() error {
 		}
 		return nil
 	}
-	p.last.more, p.aheadErr, p.haveAhead = false, err, true
+	p.last.more = false
+	p.aheadErr = err
+	p.haveAhead = true
 	if errors.Is(err, io.EOF) && p.id != "" {
 		return node.ErrContinued
 	}

@@ -52,7 +52,8 @@ func (x *expiries) add(key string, e *kv.Entry, now int64) {
 	case !known:
 		x.bytes += len(key) + hintOverhead
 	}
-	x.at[key], x.next = e.Expires, min(x.next, e.Expires)
+	x.at[key] = e.Expires
+	x.next = min(x.next, e.Expires)
 }
 
 func (x *expiries) remove(key string) {
@@ -66,7 +67,8 @@ func (x *expiries) remove(key string) {
 func (s *session) expire(now int64) {
 	x := &s.expiries
 	if x.dropped != 0 && x.dropped <= now {
-		x.dropped, s.relist = 0, true
+		x.dropped = 0
+		s.relist = true
 	}
 	if now < x.next {
 		return
@@ -137,7 +139,8 @@ func (s *session) checkBackdated(ctx context.Context, since int64) error {
 // database serves all watchers. gap is false if no hints were lost, and only expiries are sought.
 func (s *session) catchUp(ctx context.Context, gap bool) {
 	s.hub.mu.Lock()
-	since, prefixes := s.progress, sharedPrefixes{}
+	since := s.progress
+	prefixes := sharedPrefixes{}
 	var keys []string
 	for scope, same := range s.watchers.scopes {
 		if onlyTaps(same) {

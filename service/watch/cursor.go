@@ -53,7 +53,8 @@ func (s *session) checkHistory() {
 		return
 	}
 	if history := historyOf(cluster); history != s.history {
-		s.history, s.seen = history, recent{}
+		s.history = history
+		s.seen = recent{}
 		clear(s.shared)
 		s.each(func(w *Watcher) { w.restart(0) })
 	}

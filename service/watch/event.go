@@ -125,7 +125,8 @@ func (c *Change) document(values bool) client.Event {
 			}
 		}
 	}
-	doc.KeyB64, doc.ValueB64 = bytes.Clone(doc.KeyB64), bytes.Clone(doc.ValueB64)
+	doc.KeyB64 = bytes.Clone(doc.KeyB64)
+	doc.ValueB64 = bytes.Clone(doc.ValueB64)
 	return doc
 }
 

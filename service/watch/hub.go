@@ -290,7 +290,9 @@ func (s *session) tick(ctx context.Context) {
 	case s.catchingUp:
 	case s.behind || s.relist:
 		gap := s.behind
-		s.behind, s.relist, s.catchingUp = false, false, true
+		s.behind = false
+		s.relist = false
+		s.catchingUp = true
 		s.hub.running.Go(func() { s.catchUp(ctx, gap) })
 	default:
 		s.progress = max(s.progress, min(covered, oldest)-margin)
@@ -309,7 +311,8 @@ func (s *session) checkFlushes() {
 		}
 	})
 	clear(s.shared)
-	s.flushes, s.seen = flushes, recent{}
+	s.flushes = flushes
+	s.seen = recent{}
 	for _, d := range s.reading { // these reads may return flushed values
 		s.mark(&dirty{key: d.key, since: d.since, force: true, lastValue: d.lastValue})
 	}

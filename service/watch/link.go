@@ -122,7 +122,8 @@ func (s *session) runLink(ctx context.Context, l *link) {
 		s.hub.mu.Lock()
 		// If the member was the executor, a catch-up finds its claims and forces a takeover.
 		s.loseIf(!l.down)
-		l.down, l.gap = true, true
+		l.down = true
+		l.gap = true
 		s.announce()
 		s.hub.mu.Unlock()
 		if !sleep.For(ctx, redialPause) {
@@ -156,7 +157,8 @@ func (s *session) openFeed(ctx context.Context, l *link, id uint64) error {
 // subscribe brings the member's scopes up to date.
 func (s *session) subscribe(ctx context.Context, l *link, id uint64) error {
 	s.hub.mu.Lock()
-	req, generation := l.nextUpdate(&s.cover), s.generation
+	req := l.nextUpdate(&s.cover)
+	generation := s.generation
 	s.hub.mu.Unlock()
 	if req.isPoll() { // an earlier call has sent the change
 		return nil
@@ -168,7 +170,9 @@ func (s *session) subscribe(ctx context.Context, l *link, id uint64) error {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	s.loseIf(l.gap)
-	l.acked, l.down, l.gap = generation, false, false
+	l.acked = generation
+	l.down = false
+	l.gap = false
 	s.announce()
 	return nil
 }

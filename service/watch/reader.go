@@ -94,7 +94,9 @@ func (r *recent) get(key string) (s state, ok bool) {
 
 func (r *recent) set(key string, s state) {
 	if r.young == nil || r.bytes > maxRecentBytes {
-		r.young, r.old, r.bytes = map[string]state{}, r.young, 0
+		r.old = r.young
+		r.young = map[string]state{}
+		r.bytes = 0
 	}
 	if _, ok := r.young[key]; !ok {
 		r.bytes += len(key) + hintOverhead
@@ -139,18 +141,24 @@ func (s *session) mark(d *dirty) {
 		s.behind = true
 		return
 	case old == nil:
-		s.dirty[d.key], s.dirtyBytes = d, s.dirtyBytes+len(d.key)+hintOverhead
+		s.dirty[d.key] = d
+		s.dirtyBytes += len(d.key) + hintOverhead
 		if d.due == 0 {
 			s.queue = append(s.queue, d)
 		}
 	default:
-		old.since, old.force = min(old.since, d.since), old.force || d.force || old.version != d.version
+		old.since = min(old.since, d.since)
+		old.force = old.force || d.force || old.version != d.version
 		old.lastValue = newer(old.lastValue, d.lastValue)
 		if d.version.Compare(old.version) > 0 {
-			old.version, old.deleted, old.cause, old.tries = d.version, d.deleted, d.cause, d.tries
+			old.version = d.version
+			old.deleted = d.deleted
+			old.cause = d.cause
+			old.tries = d.tries
 		}
 		if old.due != 0 && d.due == 0 {
-			old.due, s.queue = 0, append(s.queue, old)
+			old.due = 0
+			s.queue = append(s.queue, old)
 		}
 	}
 	sleep.Wake(s.wake)
@@ -165,7 +173,8 @@ func (s *session) retry(now int64) (oldest int64) {
 	for _, d := range s.dirty {
 		oldest = min(oldest, d.since)
 		if d.due != 0 && d.due <= now {
-			d.due, s.queue = 0, append(s.queue, d)
+			d.due = 0
+			s.queue = append(s.queue, d)
 			sleep.Wake(s.wake)
 		}
 	}
@@ -185,11 +194,13 @@ func (s *session) nextBatch(limit int) []*dirty {
 			batch = append(batch, d)
 		}
 	}
-	n, keys := 0, map[string]struct{}{} // many watchers may ask for the same key, which is read once
+	n := 0
+	keys := map[string]struct{}{} // many watchers may ask for the same key, which is read once
 	for ; n < len(s.fetches) && len(keys) < limit; n++ {
 		keys[s.fetches[n].key] = struct{}{}
 	}
-	s.reading, s.fetches = append(batch, s.fetches[:n]...), s.fetches[n:]
+	s.reading = append(batch, s.fetches[:n]...)
+	s.fetches = s.fetches[n:]
 	return s.reading
 }
 
@@ -219,7 +230,8 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int, a
 	at := make(map[string]int, len(batch)) // each key is read once
 	for _, d := range batch {
 		if _, ok := at[d.key]; !ok {
-			at[d.key], ops = len(ops), append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}, If: tombstones})
+			at[d.key] = len(ops)
+			ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}, If: tombstones})
 		}
 	}
 	// The sizes of the values are unknown, so the node must stop once it has read enough.

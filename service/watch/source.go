@@ -197,7 +197,8 @@ func (f *feed) add(h hint, backup bool) {
 		if !h.Unchanged || h.Version != old.Version {
 			h.FieldExpired = old.FieldExpired
 			h.LastValue = old.lastValue()
-			h.Key, h.Unchanged = old.Key, false
+			h.Key = old.Key
+			h.Unchanged = false
 			*old = h
 		}
 	case f.bytes > maxFeedBytes:
@@ -205,7 +206,8 @@ func (f *feed) add(h hint, backup bool) {
 	default:
 		kept := h
 		kept.Key = bytes.Clone(h.Key)
-		f.hints[string(h.Key)], f.queue = &kept, append(f.queue, &kept)
+		f.hints[string(h.Key)] = &kept
+		f.queue = append(f.queue, &kept)
 		f.bytes += len(h.Key) + hintOverhead
 	}
 }
@@ -226,11 +228,14 @@ func (f *feed) take(last bool) (r reply) {
 	}
 	for before := f.bytes; len(f.queue) > 0 && before-f.bytes < maxPollBytes; f.queue = f.queue[1:] {
 		h := f.queue[0]
-		r.Hints, f.queue[0] = append(r.Hints, *h), nil
+		r.Hints = append(r.Hints, *h)
+		f.queue[0] = nil
 		delete(f.hints, string(h.Key))
 		f.bytes -= len(h.Key) + hintOverhead
 	}
-	r.More, r.Lost, f.lost = len(f.queue) > 0, f.lost, false
+	r.More = len(f.queue) > 0
+	r.Lost = f.lost
+	f.lost = false
 	f.due = r.More
 	return r
 }

@@ -135,7 +135,8 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 		return nil, ErrStopped
 	}
 	s := h.open()
-	w.s, w.started = s, Cursor(h.node.Now()-margin)
+	w.s = s
+	w.started = Cursor(h.node.Now() - margin)
 	s.checkHistory()
 	s.add(w)
 	w.start()
@@ -352,7 +353,8 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 		sc.page = w.s.requestPage(pageID{w.Scope, sc.since, sc.cursor})
 		list = sc
 	default:
-		w.scan, w.cursor = nil, max(w.started, Cursor(w.s.progress))
+		w.scan = nil
+		w.cursor = max(w.started, Cursor(w.s.progress))
 		events = append(events, Event{Kind: client.EventSynced, Cursor: w.cursor})
 	}
 	if heartbeat && len(events) == len(dst) {

@@ -55,7 +55,8 @@ func (n *single) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
 	defer n.mu.Unlock()
 	replies := make([]node.Reply, len(ops))
 	for i := range ops {
-		if replies[i].Entry = n.entries[string(ops[i].Key)]; replies[i].Entry.Key == nil {
+		replies[i].Entry = n.entries[string(ops[i].Key)]
+		if replies[i].Entry.Key == nil {
 			replies[i].Err = kv.ErrNotFound
 		}
 		replies[i].Entry.Value = bytes.Clone(replies[i].Entry.Value)

@@ -122,7 +122,8 @@ func (p *parser) element(section, index int) error {
 	if s.kind == opGet {
 		r.Gets++
 	} else if section != ifSection {
-		needs, r.Writes = auth.Write, true
+		needs = auth.Write
+		r.Writes = true
 	}
 	s.encode(&r.sections[section])
 	return cmp.Or(p.grant.Check(needs), p.grant.CheckKey(s.key))

@@ -89,7 +89,8 @@ func holds(tx *txn.Tx, db namespace.ID, c *step) (bool, error) {
 		return (e != nil && bytes.Equal(e.Value, c.operand)) == (c.kind == ifValue), nil
 	case ifAtLeast, ifAtMost:
 		bound, _ := parseInteger(c.operand) // Parse has checked it
-		n, ok := int64(0), true
+		n := int64(0)
+		ok := true
 		if e != nil {
 			n, ok = parseInteger(e.Value)
 		}
@@ -133,7 +134,9 @@ func (r *run) perform(s *step) error {
 	case opDeleteRange:
 		return r.deleteRange(s.selection)
 	case opPut:
-		op.Verb, op.Value, op.ContentType = kv.Put, s.operand, string(s.contentType)
+		op.Verb = kv.Put
+		op.Value = s.operand
+		op.ContentType = string(s.contentType)
 	case opDelete:
 		op.Verb = kv.Delete
 	case opAppend:
@@ -143,7 +146,8 @@ func (r *run) perform(s *step) error {
 		}
 		fallthrough
 	case opAdd:
-		op.Verb, op.Change = kv.Update, &kv.Change{Func: opNames[s.kind], Args: [][]byte{s.operand}}
+		op.Verb = kv.Update
+		op.Change = &kv.Change{Func: opNames[s.kind], Args: [][]byte{s.operand}}
 	default:
 		return errMalformed
 	}

@@ -141,11 +141,12 @@ func (all *Saved) describeTree(s *snapshot, tree collection.TreeID) *savedTree {
 			t.last = h.Last
 		}
 	}
-	switch {
-	case owner == nil:
-	case s.wants(owner):
+	if owner == nil {
+		return t
+	}
+	if s.wants(owner) {
 		t.owner = s.positionOf(owner)
-	default:
+	} else {
 		t.last = 0
 	}
 	return t

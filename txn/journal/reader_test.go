@@ -82,7 +82,8 @@ func TestLogReaderReturnsWhatWasLogged(t *testing.T) {
 		for at := 0; at < len(want); {
 			items, _ := r.Next(t.Context())
 			for _, it := range items {
-				if at++; !bytes.Equal(it.Result.Data, want[at-1]) {
+				at++
+				if !bytes.Equal(it.Result.Data, want[at-1]) {
 					t.Fatalf("seed %d: result %d differs", seed, at)
 				}
 			}

@@ -26,8 +26,10 @@ func Inline(op *kv.Op) {
 // Inlined completes the result of an operation that was passed to Inline. It removes the fields of a hash that
 // have expired by a clock.
 func Inlined(op *kv.Op, r *kv.Result, clock func() time.Time) {
+	if op.Change != inlineChange {
+		return
+	}
 	switch {
-	case op.Change != inlineChange:
 	case r.Computed:
 		decodeInline(op, r)
 	case r.Err == nil && collection.HasFieldTTLs(&r.Entry):

@@ -44,7 +44,8 @@ func TestAHighValueLimitCostsSmallValuesNoRoundTrips(t *testing.T) {
 		read := map[string]int{}
 		store.ReadInSteps(t.Context(), &missed, "", nil, func(ops []kv.Op, results []kv.Result) bool {
 			for i := range ops {
-				if read[string(ops[i].Key)] += len(results[i].Entry.Value); read[string(ops[i].Key)] != size {
+				read[string(ops[i].Key)] += len(results[i].Entry.Value)
+				if read[string(ops[i].Key)] != size {
 					t.Errorf("key %s: %d bytes, %v", ops[i].Key, read[string(ops[i].Key)], results[i].Err)
 				}
 			}

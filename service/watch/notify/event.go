@@ -62,7 +62,8 @@ func (l *Log) Add(e Event) {
 		data = binary.AppendUvarint(data, n)
 	}
 	data = append(binary.AppendUvarint(append(data, e.Name...), uint64(len(e.Key))), e.Key...)
-	m.Value, l.Bytes = data, l.Bytes+len(data)-len(m.Value)
+	l.Bytes += len(data) - len(m.Value)
+	m.Value = data
 }
 
 // Message returns the message with encoded events.

@@ -32,7 +32,8 @@ func (v *evictions) complete(e *Event) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.young == nil || len(v.young) >= maxEvictions {
-		v.young, v.old = map[uint64]int8{}, v.young
+		v.old = v.young
+		v.young = map[uint64]int8{}
 	}
 	count := max(v.young[id], v.old[id]) + 1
 	v.young[id] = count

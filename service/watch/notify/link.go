@@ -83,9 +83,11 @@ func (b *Bus) post(l *link, messages ...kv.Op) delivery {
 	if len(l.queue) == 0 {
 		l.sent = make(chan struct{})
 	}
-	l.queue, l.bytes = append(l.queue, messages...), l.bytes+sizeOf(messages)
+	l.queue = append(l.queue, messages...)
+	l.bytes += sizeOf(messages)
 	if !l.sending {
-		l.sending, l.progress = true, time.Now()
+		l.sending = true
+		l.progress = time.Now()
 		b.sending.Go(func() { b.flush(l) })
 	}
 	return delivery{l, l.sent}
@@ -131,7 +133,8 @@ func (b *Bus) flush(l *link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for len(l.queue) > 0 {
-		queue, sent := l.queue, l.sent
+		queue := l.queue
+		sent := l.sent
 		l.queue = nil
 		for part := range slices.Chunk(queue, callMessages) {
 			b.mu.Unlock()

@@ -64,7 +64,8 @@ func (r *reaper) expiring(ctx context.Context, scans map[int]int64, limit int64)
 	keys = map[int][]kv.Entry{}
 	until = limit
 	partitions := r.node.Partitions()
-	read, size := 0, 0
+	read := 0
+	size := 0
 	err = r.Summaries.Expiring(ctx, limit, func(key []byte, expires int64) bool {
 		if read == lookKeys || size > maxTimerBytes/2 {
 			until = expires

@@ -176,9 +176,11 @@ func (r *reaper) reap(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reapTimeout)
 	defer cancel()
 	replies := r.node.DoAll(ctx, r.ops)
-	now, log := r.now(), Log{Wanted: r.Wanted()}
+	now := r.now()
+	log := Log{Wanted: r.Wanted()}
 	for i := range replies {
-		switch key, reply := r.ops[i].Key, &replies[i]; {
+		key := r.ops[i].Key
+		switch reply := &replies[i]; {
 		case reply.Err != nil:
 			r.task.Report(reply.Err)
 			r.setTimer(key, expiry{now + retryAfter, r.fields[i]}, now)

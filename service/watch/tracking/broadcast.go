@@ -61,7 +61,8 @@ func (c *Client) join(prefix string) (*broadcast, error) {
 	t := c.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b, size := t.broadcasts[prefix], memberBytes(prefix)
+	b := t.broadcasts[prefix]
+	size := memberBytes(prefix)
 	if b == nil {
 		size += prefixBytes(prefix)
 	}

@@ -51,7 +51,8 @@ func (c *Client) Track(ctx context.Context, keys [][]byte) {
 		if e := c.add(ctx, key); e != nil {
 			op := kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, If: &kv.Condition{Tombstones: true}}
 			opkind.OmitValue(&op)
-			entries, ops = append(entries, e), append(ops, op)
+			entries = append(entries, e)
+			ops = append(ops, op)
 		}
 	}
 	if len(ops) == 0 {
@@ -164,7 +165,8 @@ func (c *Client) insert(key string) bool {
 	} else {
 		t.release(entryBytes + len(key))
 	}
-	e.clients, c.keys[e] = append(e.clients, c), struct{}{}
+	e.clients = append(e.clients, c)
+	c.keys[e] = struct{}{}
 	return true
 }
 
@@ -276,8 +278,13 @@ func (s *subscription) Hinted(key []byte, version, lastValue kv.Version) {
 }
 
 func (t *Tracker) hinted(e *entry, version kv.Version) {
+	if e == nil {
+		return
+	}
+	if !version.IsZero() && version.Compare(e.version) <= 0 {
+		return
+	}
 	switch {
-	case e == nil, !version.IsZero() && version.Compare(e.version) <= 0:
 	case e.settled, version.IsZero():
 		t.invalidate(e, version)
 	default:
