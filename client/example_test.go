@@ -148,6 +148,25 @@ func ExampleClient_Batch() {
 	// get c 404 get "c": not found (404): no such key
 }
 
+// Transfer 60 from one account to another, unless that would overdraw it. Package server has this example with a node.
+func ExampleClient_Txn() {
+	db, err := client.New("10.0.0.7:8080")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+
+	result, err := db.Txn(context.Background(), client.Txn{
+		If:   []client.Condition{client.IfAtLeast("alice", 60)},
+		Then: []client.TxnOp{client.TxnAdd("alice", -60), client.TxnAdd("bob", 60)},
+		Else: []client.TxnOp{client.TxnGet("alice")},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("transferred: %t, alice has %s\n", result.Succeeded, result.Results[0].RawValue())
+}
+
 func ExampleOptions() {
 	addr, stop := startNode()
 	defer stop()

@@ -1,4 +1,4 @@
-package client_test
+package server_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 )
 
 // Transfer 60 from one account to another, unless that would overdraw it.
-func ExampleClient_Txn() {
+func Example_transaction() {
 	addr, stop := startServer() // a test node; use an address such as "10.0.0.7:8080"
 	defer stop()
 	ctx := context.Background()
