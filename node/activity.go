@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 
 	"github.com/thunderdb/thunderdb/node/internal/activity"
 )
@@ -17,15 +15,11 @@ func (n *Node) clientRequests() int64 {
 }
 
 // answerActivity answers [activity.Question].
-func (n *Node) answerActivity(ctx context.Context, raw json.RawMessage) (any, error) {
-	var query activity.Query
-	if err := json.Unmarshal(raw, &query); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", activity.Question, err)
-	}
+func (n *Node) answerActivity(_ context.Context, query activity.Query) (int64, error) {
 	if query.ClientsOnly {
 		return n.clientRequests(), nil
 	}
-	return n.upkeep.AnswerActivity(ctx, raw)
+	return n.upkeep.Requests(), nil
 }
 
 // ClientCounters implements [bulk.Writer].

@@ -11,26 +11,30 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// double is a question whose answer is twice its argument. It refuses zero.
-var double = Question[int, int]{Name: "double", Serve: func(_ context.Context, in *int) (*int, error) {
-	if *in == 0 {
-		return nil, errors.New("zero is refused")
-	}
-	out := 2 * *in
-	return &out, nil
-}}
+const doubleQuestion peer.Question[int, int] = "double"
 
-// newAskingCluster starts n1 and n2 in a synctest bubble, and calls prepare for each before it runs.
-func newAskingCluster(t *testing.T, prepare func(*Node)) *cluster {
+// registerDouble makes a node answer with twice the argument, and refuse zero.
+func registerDouble(n *Node) {
+	doubleQuestion.Register(n.Answers(), func(_ context.Context, in int) (int, error) {
+		if in == 0 {
+			return 0, errors.New("zero is refused")
+		}
+		return 2 * in, nil
+	})
+}
+
+// newAskingCluster starts n1 and n2 in a synctest bubble, and returns an asker of n1.
+func newAskingCluster(t *testing.T) (*cluster, Asker[int, int]) {
 	t.Helper()
 	c := newSimulated(t, 1)
-	c.prepare = prepare
+	c.prepare = registerDouble
 	c.start("n1")
 	c.start("n2")
 	c.awaitRing(2)
-	return c
+	return c, Asker[int, int]{From: c.node("n1"), Question: doubleQuestion}
 }
 
 // addSilent adds a node that gossip reports as up, but that accepts no connection.
@@ -69,13 +73,11 @@ func waitsForSilent(t *testing.T, ask func(ctx context.Context, member string) e
 func TestQuestionCarriesAnswersAndErrors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		askers := map[string]Asker[int, int]{}
-		c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = double.Register(n) })
-		in := 21
-		if out, err := askers["n1"].Ask(t.Context(), "n2", &in); err != nil || *out != 42 {
+		c, asker := newAskingCluster(t)
+		if out, err := asker.Ask(t.Context(), "n2", 21); err != nil || out != 42 {
 			t.Errorf("got %v, %v, want 42", out, err)
 		}
-		if out, err := askers["n1"].Ask(t.Context(), "n2", new(int)); out != nil || err == nil {
+		if out, err := asker.Ask(t.Context(), "n2", 0); out != 0 || err == nil {
 			t.Errorf("a refused question returned %v, %v", out, err)
 		}
 		for request, want := range map[string]string{`[`: "decode double", `"text"`: "decode double", `null`: "zero is refused"} {
@@ -90,13 +92,12 @@ func TestQuestionCarriesAnswersAndErrors(t *testing.T) {
 func TestAskerListsOtherNodesThatAreUpAndNotRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		askers := map[string]Asker[int, int]{}
-		c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = double.Register(n) })
+		c, asker := newAskingCluster(t)
 		c.addSilent("silent", feature.Supported)
 		c.addSilent("too-old", feature.Floor-1)
 		check := func(want ...string) {
 			t.Helper()
-			if got := askers["n1"].Members(); !slices.Equal(got, want) {
+			if got := asker.Members(); !slices.Equal(got, want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -111,13 +112,11 @@ func TestAskerGivesUpOnASilentNodeOnlyWithWhileResponsive(t *testing.T) {
 	t.Parallel()
 	for _, whileResponsive := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			q := double
-			q.WhileResponsive = whileResponsive
-			askers := map[string]Asker[int, int]{}
-			c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = q.Register(n) })
+			c, asker := newAskingCluster(t)
+			asker.WhileResponsive = whileResponsive
 			c.addSilent("silent", feature.Supported)
 			waited := waitsForSilent(t, func(ctx context.Context, member string) error {
-				_, err := askers["n1"].Ask(ctx, member, new(int))
+				_, err := asker.Ask(ctx, member, 0)
 				return err
 			})
 			if waited == whileResponsive {

@@ -73,7 +73,7 @@ func (r requests) MajorityUp(key []byte) bool { return r.n.router.majorityUp(key
 func (r requests) PromiseFloor(ctx context.Context) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, firstQueryTimeout)
 	defer cancel()
-	floors, _, _ := member.AskAll[uint64](ctx, &r.n.self, replica.FloorQuestion, nil) // a silent replica is repaired later
+	floors, _, _ := member.AskAll(ctx, &r.n.self, replica.FloorQuestion, nil) // a silent replica is repaired later
 	return slices.Max(append(slices.Collect(maps.Values(floors)), r.n.replica.PromiseFloor()))
 }
 

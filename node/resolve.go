@@ -172,12 +172,16 @@ func knowsRingsAfter(s *topology.State, version uint64) bool {
 }
 
 // readLog returns a replica's answer to a query, or an empty report.
-func readLog(ctx context.Context, n *Node, m *ring.Member, query attempt.Query) (report attempt.Report) {
+func readLog(ctx context.Context, n *Node, m *ring.Member, query attempt.Query) attempt.Report {
 	if m.Storage == n.id {
 		return n.replica.SearchLog(query)
 	}
 	client, err := n.peers.To(m)
-	if err != nil || client.Suspect(time.Now()) || client.Ask(ctx, attempt.Question, query, &report) != nil {
+	if err != nil || client.Suspect(time.Now()) {
+		return attempt.Report{}
+	}
+	report, err := replica.AttemptsQuestion.Ask(ctx, client, query)
+	if err != nil {
 		return attempt.Report{}
 	}
 	return report

@@ -12,9 +12,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/clock"
+	"github.com/thunderdb/thunderdb/node/internal/activity"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -29,34 +29,14 @@ const (
 // afterwards, until Close. Its errors include ErrRemoved, ErrForsaken, ErrSetBack, ErrLostStore and ErrResume.
 func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	ctx = n.monitor.CollectTasks(ctx)
+	n.registerAnswers(l.Addr())
 	server := peer.NewServer(peer.ServerConfig{
-		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
+		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"), Answers: n.answers,
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
 		Hangs:  func() bool { return n.stall.Stalled() != nil },
 		CutOff: n.peers.CutOff, Directory: n.peers, Receiving: n.transport.NoteReceiving,
 		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) + distance.ExtraConns },
 	}, n)
-	for question, answer := range n.keeper.Answers() {
-		server.Answer(question, answer)
-	}
-	for question, answer := range n.replica.Answers() {
-		server.Answer(question, answer)
-	}
-	if n.watches != nil {
-		server.Answer(watchQuestion, n.watches.Answer)
-	}
-	for question, answer := range n.answers {
-		server.Answer(question, answer)
-	}
-	server.Answer(maintenance.ActivityQuestion, n.answerActivity)
-	server.Answer(clock.Question, n.clock.Answer)
-	n.ticketExtensions().Register(server)
-	for _, part := range []interface{ Register(*peer.Server) }{
-		n.counter, &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
-	} {
-		part.Register(server)
-	}
-	n.links.Register(server, l.Addr())
 	// The connections outlive ctx, because the last requests need them.
 	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	n.hangUp = hangUp
@@ -77,6 +57,18 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		group.Go(func() error { return run(ctx) })
 	}
 	return group.Wait()
+}
+
+// registerAnswers adds the handlers of the node's own control calls. addr is where it listens for peers.
+func (n *Node) registerAnswers(addr net.Addr) {
+	activity.Question.Register(n.answers, n.answerActivity)
+	coordinator.ExtendQuestion.Register(n.answers, n.extendTickets)
+	for _, part := range []interface{ Register(peer.Answers) }{
+		n.keeper, n.replica, n.clock, n.counter, &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
+	} {
+		part.Register(n.answers)
+	}
+	n.links.Register(n.answers, addr)
 }
 
 // Close waits for background work, such as writes to slower replicas, and closes the peer connections

@@ -7,11 +7,14 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/keycount"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 func newSlotCounter(n *Node) keycount.SlotCounter {
-	call := member.CallOf[census.SlotRequest, census.SlotCounts](census.SlotQuestion, n.replica.Answers()[census.SlotQuestion])
-	return keycount.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}
+	return keycount.SlotCounter{
+		Self: &n.self, Claims: requests{n},
+		Broadcaster: member.Broadcaster[census.SlotRequest, census.SlotCounts]{Question: replica.SlotQuestion, Serve: n.replica.CountSlots},
+	}
 }
 
 // CountSlots returns the exact number of keys of database 0 in a range of hash slots. It is meant for small

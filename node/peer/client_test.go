@@ -237,7 +237,7 @@ func TestClocksAreObservedBothWays(t *testing.T) {
 				scan:  func(context.Context, ScanRequest) (ScanPage, error) { work(); return ScanPage{}, nil },
 			}
 			answer := func(context.Context, []byte) (any, error) { work(); return nil, nil }
-			addr := serve(t, ServerConfig{Clock: there}, node, map[string]AnswerFunc{"question": jsonless(answer)})
+			addr := serve(t, ServerConfig{Clock: there}, node, Answers{"question": jsonless(answer)})
 			c, ctx := dialled(t, ClientConfig{Clock: here}, addr), within(t, testPatience)
 			if err := contact(ctx, c); err != nil { // with a handshake, which carries clocks too
 				t.Fatal(err)
@@ -355,7 +355,7 @@ func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	addr := serve(t, ServerConfig{Drain: time.Millisecond}, &fakeNode{serve: func(ctx context.Context, _ *Call) {
 		close(serving)
 		<-ctx.Done()
-	}}, map[string]AnswerFunc{"wait": jsonless(func(ctx context.Context, _ []byte) (any, error) {
+	}}, Answers{"wait": jsonless(func(ctx context.Context, _ []byte) (any, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	})})
@@ -363,7 +363,7 @@ func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	ctx := within(t, time.Minute)
 	failed := make(chan error, 2)
 	go func() { failed <- c.Do(ctx, callOf(Reads, get("k"))) }()
-	go func() { failed <- c.Ask(ctx, "wait", nil, nil) }()
+	go func() { failed <- c.ask(ctx, "wait", nil, new(any)) }()
 	<-serving
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
@@ -376,7 +376,7 @@ func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("Do after Close: %v, want ErrUnavailable", err)
 	}
-	if err := c.Ask(ctx, "wait", nil, nil); !errors.Is(err, ErrUnavailable) {
+	if err := c.ask(ctx, "wait", nil, new(any)); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("Ask after Close: %v, want ErrUnavailable", err)
 	}
 }

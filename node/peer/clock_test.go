@@ -65,7 +65,7 @@ func TestClockTooFarAheadIsNotAdoptedButCallsSucceed(t *testing.T) {
 		serve: func(context.Context, *Call) {},
 		scan:  func(context.Context, ScanRequest) (ScanPage, error) { return ScanPage{}, nil },
 	}
-	answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
+	answers := Answers{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
 	for how, contact := range contacts {
 		for _, ahead := range []int64{0, kv.MaxAhead.Milliseconds() + 1} {
 			here, there := clockAt(now, 1), clockAt(now+ahead, 5000)

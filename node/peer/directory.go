@@ -159,13 +159,13 @@ func (d *Directory) To(m *ring.Member) (*Client, error) {
 	return l.Client, nil
 }
 
-// Ask makes a control call to the named node; see [Client.Ask].
-func (d *Directory) Ask(ctx context.Context, node, question string, in, out any) error {
+// Carry implements [Carrier].
+func (d *Directory) Carry(ctx context.Context, node, question string, in, out any) error {
 	c, err := d.Client(node)
 	if err != nil {
 		return err
 	}
-	return c.Ask(ctx, question, in, out)
+	return c.ask(ctx, question, in, out)
 }
 
 // Evicts reports whether a node has announced an eviction policy.

@@ -31,7 +31,7 @@ var privateContacts = map[string]func(ctx context.Context, c *Client) (string, e
 		return putAndGet(ctx, c, strings.Repeat(private, 100_000))
 	},
 	"ask": func(ctx context.Context, c *Client) (answer string, err error) {
-		err = c.Ask(ctx, "echo", private, &answer)
+		err = c.ask(ctx, "echo", private, &answer)
 		return answer, err
 	},
 	"scan": func(ctx context.Context, c *Client) (string, error) {
@@ -55,7 +55,7 @@ func putAndGet(ctx context.Context, c *Client, value string) (string, error) {
 func servePrivately(t *testing.T, held ...string) (addr string) {
 	node := &fakeNode{scan: func(_ context.Context, req ScanRequest) (ScanPage, error) { return ScanPage{NextFrom: req.From}, nil }}
 	echo := jsonless(func(_ context.Context, in []byte) (any, error) { return strings.Trim(string(in), `"`), nil })
-	return serve(t, ServerConfig{Self: Identity{Name: "server", Secrets: secrets(held...)}}, node, map[string]AnswerFunc{"echo": echo})
+	return serve(t, ServerConfig{Self: Identity{Name: "server", Secrets: secrets(held...)}}, node, Answers{"echo": echo})
 }
 
 // wiretap records the bytes of connections in both directions.
@@ -346,7 +346,7 @@ func TestRefusesAServerThatHasTheSecretButCannotEncrypt(t *testing.T) {
 		writeHead(client, http.StatusBadRequest, nil)
 	})
 	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, "server")
-	if err := c.Ask(within(t, testPatience), "echo", private, nil); !errors.Is(err, ErrUnavailable) {
+	if err := c.ask(within(t, testPatience), "echo", private, new(any)); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("Ask = %v, want ErrUnavailable", err)
 	}
 }
@@ -374,7 +374,7 @@ func TestWitnessNoteInPlaintextIsIgnored(t *testing.T) {
 	})
 	self := knowing("client", "s3cret")
 	self.Witness = witness.New(witness.Config{Storage: 1, Ring: soleMember{}, Logger: loggerOr(nil)})
-	err := dialled(t, ClientConfig{Self: self, Dial: dial}, "server").Ask(within(t, testPatience), "echo", nil, nil)
+	err := dialled(t, ClientConfig{Self: self, Dial: dial}, "server").ask(within(t, testPatience), "echo", nil, new(any))
 	if err == nil || self.Witness.Err() != nil {
 		t.Errorf("Ask = %v, and the witness reports %v; want only a failed call", err, self.Witness.Err())
 	}

@@ -32,10 +32,10 @@ func FuzzStranger(f *testing.F) {
 				return ScanPage{}, nil
 			},
 		})
-		s.Answer("question", func(context.Context, json.RawMessage) (any, error) {
+		s.cfg.Answers = Answers{"question": func(context.Context, json.RawMessage) (any, error) {
 			t.Error("a question is answered")
 			return nil, nil
-		})
+		}}
 		routes, in := s.routes(), bufio.NewReader(bytes.NewReader(said))
 		ctx := withCaller(t.Context(), nil)
 		for {

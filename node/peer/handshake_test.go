@@ -27,7 +27,7 @@ var contacts = map[string]func(ctx context.Context, c *Client) error{
 		}
 		return call.Results[0].Err
 	},
-	"ask": func(ctx context.Context, c *Client) error { return c.Ask(ctx, "question", nil, nil) },
+	"ask": func(ctx context.Context, c *Client) error { return c.ask(ctx, "question", nil, new(any)) },
 	"scan": func(ctx context.Context, c *Client) error {
 		_, err := c.Scan(ctx, ScanRequest{})
 		return err
@@ -58,7 +58,7 @@ func TestRequestForAnotherNodeOrClusterIsRefused(t *testing.T) {
 					serve: func(context.Context, *Call) { served = true },
 					scan:  func(context.Context, ScanRequest) (ScanPage, error) { served = true; return ScanPage{}, nil },
 				}
-				answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) {
+				answers := Answers{"question": jsonless(func(context.Context, []byte) (any, error) {
 					served = true
 					return nil, nil
 				})}
@@ -88,7 +88,7 @@ func TestPeerOfAnOlderReleaseIsRefused(t *testing.T) {
 				serve: func(context.Context, *Call) {},
 				scan:  func(context.Context, ScanRequest) (ScanPage, error) { return ScanPage{}, nil },
 			}
-			answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
+			answers := Answers{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
 			strict.Name = "server"
 			caller := dialled(t, ClientConfig{}, serve(t, ServerConfig{Self: strict}, node, answers))
 			if err := contact(within(t, testPatience), caller); !errors.Is(err, ErrForeign) {
@@ -141,7 +141,7 @@ func TestOnlyCallersThatKnowTheSecretAreServed(t *testing.T) {
 				serve: func(context.Context, *Call) { served.Store(true) },
 				scan:  func(context.Context, ScanRequest) (ScanPage, error) { served.Store(true); return ScanPage{}, nil },
 			}
-			answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) {
+			answers := Answers{"question": jsonless(func(context.Context, []byte) (any, error) {
 				served.Store(true)
 				return nil, nil
 			})}
@@ -371,7 +371,7 @@ func TestRequestForAnotherStorageIDIsRefused(t *testing.T) {
 				serve: func(context.Context, *Call) { served = true },
 				scan:  func(context.Context, ScanRequest) (ScanPage, error) { served = true; return ScanPage{}, nil },
 			}
-			answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) {
+			answers := Answers{"question": jsonless(func(context.Context, []byte) (any, error) {
 				served = true
 				return nil, nil
 			})}
@@ -432,7 +432,7 @@ func TestClientRefusesRepliesFromAnotherStorageID(t *testing.T) {
 				conn.Close()
 			}
 		}()
-		if err := meaning(t, 5, l.Addr().String()).Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, ErrForeign) {
+		if err := meaning(t, 5, l.Addr().String()).ask(within(t, testPatience), "question", nil, new(any)); !errors.Is(err, ErrForeign) {
 			t.Errorf("Ask with the reply header %q = %v, want ErrForeign", from, err)
 		}
 	}

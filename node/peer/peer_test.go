@@ -82,15 +82,13 @@ func listen(t testing.TB, addr string) net.Listener {
 }
 
 // serveOn serves l until stop is called, which waits for the server to end.
-func serveOn(t testing.TB, l net.Listener, cfg ServerConfig, h Handler, answers map[string]AnswerFunc) (stop func()) {
+func serveOn(t testing.TB, l net.Listener, cfg ServerConfig, h Handler, answers Answers) (stop func()) {
 	t.Helper()
 	if cfg.Self.Name == "" {
 		cfg.Self = named("server")
 	}
+	cfg.Answers = answers
 	s := NewServer(cfg, h)
-	for question, fn := range answers {
-		s.Answer(question, fn)
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ctx, l) }()
@@ -103,7 +101,7 @@ func serveOn(t testing.TB, l net.Listener, cfg ServerConfig, h Handler, answers 
 }
 
 // serve serves a node called server until the test ends.
-func serve(t testing.TB, cfg ServerConfig, h Handler, answers map[string]AnswerFunc) (addr string) {
+func serve(t testing.TB, cfg ServerConfig, h Handler, answers Answers) (addr string) {
 	t.Helper()
 	l := listen(t, "127.0.0.1:0")
 	t.Cleanup(serveOn(t, l, cfg, h, answers))
@@ -140,7 +138,7 @@ func callOf(lane Lane, ops ...kv.Op) *Call {
 }
 
 // jsonless is an answer function that takes its question as bytes.
-func jsonless(fn func(ctx context.Context, in []byte) (any, error)) AnswerFunc {
+func jsonless(fn func(ctx context.Context, in []byte) (any, error)) func(context.Context, json.RawMessage) (any, error) {
 	return func(ctx context.Context, in json.RawMessage) (any, error) { return fn(ctx, in) }
 }
 

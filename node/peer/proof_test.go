@@ -80,7 +80,7 @@ func knowing(name, secret string) Identity {
 	return self
 }
 
-var anything = map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
+var anything = Answers{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
 
 // Replaying or relaying the proofs of real nodes does not help it.
 func TestImpostorServerSeesOnlyAChallengeAndIsRefused(t *testing.T) {
@@ -226,7 +226,7 @@ func TestProofsCannotBeRelayedBetweenTLSConnections(t *testing.T) {
 	}()
 	for addr, want := range map[string]error{l.Addr().String(): nil, relay.Addr().String(): ErrForeign} {
 		c := dialled(t, ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, addr)
-		if err := c.Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, want) {
+		if err := c.ask(within(t, testPatience), "question", nil, new(any)); !errors.Is(err, want) {
 			t.Errorf("Ask = %v, want %v", err, want)
 		}
 	}

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log"
 	"net"
@@ -28,16 +27,10 @@ const (
 	maxHeaderBytes = 16 << 10
 )
 
-// AnswerFunc handles a control call. in is the request body, and the result is sent back as JSON. If the error
-// wraps a sentinel that the protocol knows, such as [ErrStale] or kv.ErrNotFound, the caller can match it with
-// errors.Is. An AnswerFunc must be safe for concurrent use.
-type AnswerFunc = func(ctx context.Context, in json.RawMessage) (any, error)
-
 // Server accepts connections from other nodes, and serves their calls, scans and control calls.
 type Server struct {
 	cfg     ServerConfig
 	handler Handler
-	answers map[string]AnswerFunc
 
 	group   sync.WaitGroup // requests and sessions in progress
 	callers callers
@@ -50,16 +43,8 @@ type Server struct {
 
 // NewServer returns a server that passes calls and scans to h. Call [Server.Serve] to start it.
 func NewServer(cfg ServerConfig, h Handler) *Server {
-	return &Server{
-		cfg: cfg.withDefaults(), handler: h,
-		answers:  map[string]AnswerFunc{},
-		sessions: map[*session]struct{}{},
-	}
+	return &Server{cfg: cfg.withDefaults(), handler: h, sessions: map[*session]struct{}{}}
 }
-
-// Answer registers fn as the handler for the control call named question; see [Client.Ask]. It must be called
-// before Serve.
-func (s *Server) Answer(question string, fn AnswerFunc) { s.answers[question] = fn }
 
 // Serve accepts connections on l until ctx is done, and then closes l. Requests in progress get
 // ServerConfig.Drain to finish before they are canceled. Serve returns once all its connections are closed and

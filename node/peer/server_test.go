@@ -27,7 +27,7 @@ func TestAskCarriesJSONErrorsAndTheDeadline(t *testing.T) {
 		N    int
 		Text string
 	}
-	addr := serve(t, ServerConfig{}, &fakeNode{}, map[string]AnswerFunc{
+	addr := serve(t, ServerConfig{}, &fakeNode{}, Answers{
 		"double": func(_ context.Context, in json.RawMessage) (any, error) {
 			var d document
 			err := json.Unmarshal(in, &d)
@@ -42,27 +42,27 @@ func TestAskCarriesJSONErrorsAndTheDeadline(t *testing.T) {
 		"unspeakable": jsonless(func(context.Context, []byte) (any, error) { return func() {}, nil }),
 	})
 	c, ctx := dialled(t, ClientConfig{}, addr), within(t, time.Hour)
-	if err := c.Ask(ctx, "double", document{}, new(int)); err == nil || !strings.Contains(err.Error(), "of "+c.name+": ") {
+	if err := c.ask(ctx, "double", document{}, new(int)); err == nil || !strings.Contains(err.Error(), "of "+c.name+": ") {
 		t.Errorf("the error for an undecodable reply does not name the peer: %v", err)
 	}
 	var got document
 	large := strings.Repeat("x", 1<<20)
-	if err := c.Ask(ctx, "double", document{21, large}, &got); err != nil || got.N != 42 || got.Text != large+large {
+	if err := c.ask(ctx, "double", document{21, large}, &got); err != nil || got.N != 42 || got.Text != large+large {
 		t.Errorf("Ask(double) = %d, %d bytes, %v; want 42 and the text twice", got.N, len(got.Text), err)
 	}
 	var one int
-	if err := c.Ask(ctx, "odd name/%", nil, &one); err != nil || one != 1 {
+	if err := c.ask(ctx, "odd name/%", nil, &one); err != nil || one != 1 {
 		t.Errorf("Ask with a name that needs escaping = %d, %v; want 1", one, err)
 	}
-	if err := c.Ask(ctx, "full", nil, &got); !errors.Is(err, kv.ErrFull) || !strings.Contains(err.Error(), "n3") {
+	if err := c.ask(ctx, "full", nil, &got); !errors.Is(err, kv.ErrFull) || !strings.Contains(err.Error(), "n3") {
 		t.Errorf("Ask(full) = %v, want ErrFull that names n3", err)
 	}
 	var minutes float64
-	if err := c.Ask(ctx, "deadline", nil, &minutes); err != nil || minutes < 59 || minutes > 61 {
+	if err := c.ask(ctx, "deadline", nil, &minutes); err != nil || minutes < 59 || minutes > 61 {
 		t.Errorf("Ask(deadline) = %v minutes, %v; want about 60", minutes, err)
 	}
 	for _, question := range []string{"unheard-of", "unspeakable"} {
-		if err := c.Ask(ctx, question, nil, &got); err == nil || errors.Is(err, ErrUnavailable) {
+		if err := c.ask(ctx, question, nil, &got); err == nil || errors.Is(err, ErrUnavailable) {
 			t.Errorf("Ask(%s) = %v, want an error other than ErrUnavailable", question, err)
 		}
 	}
@@ -72,7 +72,7 @@ func TestAskCarriesJSONErrorsAndTheDeadline(t *testing.T) {
 func TestRequestWithAnUnknownHostHeaderIsRefused(t *testing.T) {
 	t.Parallel()
 	asked := jsonless(func(context.Context, []byte) (any, error) { t.Error("a question is answered"); return nil, nil })
-	addr := serve(t, ServerConfig{KnownHost: func(host string) bool { return host != "evil.example" }}, &fakeNode{}, map[string]AnswerFunc{"question": asked})
+	addr := serve(t, ServerConfig{KnownHost: func(host string) bool { return host != "evil.example" }}, &fakeNode{}, Answers{"question": asked})
 	for _, path := range []string{pathIdentify, pathAsk + "question"} {
 		r, err := http.NewRequestWithContext(within(t, time.Minute), http.MethodPost, "http://"+addr+path, nil)
 		if err != nil {
@@ -101,21 +101,21 @@ func TestAskEndsByItsDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
-		t.Cleanup(serveOn(t, p, ServerConfig{}, &fakeNode{}, map[string]AnswerFunc{
+		t.Cleanup(serveOn(t, p, ServerConfig{}, &fakeNode{}, Answers{
 			"wait": jsonless(func(ctx context.Context, _ []byte) (any, error) { <-ctx.Done(); return nil, ctx.Err() }),
 		}))
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		begin := time.Now()
-		if err := c.Ask(within(t, time.Minute), "wait", nil, nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != time.Minute {
+		if err := c.ask(within(t, time.Minute), "wait", nil, new(any)); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != time.Minute {
 			t.Errorf("after %v, Ask = %v; want DeadlineExceeded after a minute", time.Since(begin), err)
 		}
 		begin = time.Now()
-		if err := c.Ask(context.Background(), "wait", nil, nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != defaultTimeout {
+		if err := c.ask(context.Background(), "wait", nil, new(any)); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != defaultTimeout {
 			t.Errorf("after %v, Ask without a deadline = %v; want DeadlineExceeded after %v", time.Since(begin), err, defaultTimeout)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
-		if err := c.Ask(ctx, "wait", nil, nil); !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
+		if err := c.ask(ctx, "wait", nil, new(any)); !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
 			t.Errorf("canceled Ask = %v, want context.Canceled without ErrUnavailable", err)
 		}
 	})
@@ -169,7 +169,7 @@ func TestShutdownWaitsForRunningCallsUpToTheDrainTime(t *testing.T) {
 				stop := serveOn(t, p, ServerConfig{}, &fakeNode{
 					serve: func(ctx context.Context, call *Call) { work(ctx); call.Results[0].Err = ctx.Err() },
 					scan:  func(ctx context.Context, _ ScanRequest) (ScanPage, error) { work(ctx); return ScanPage{}, ctx.Err() },
-				}, map[string]AnswerFunc{
+				}, Answers{
 					"question": jsonless(func(ctx context.Context, _ []byte) (any, error) { work(ctx); return nil, ctx.Err() }),
 				})
 				c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")

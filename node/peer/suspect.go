@@ -80,9 +80,8 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	return c.giveUp(p, errUnresponsive)
 }
 
-// AskWhileResponsive makes a control call like [Client.Ask], but fails with ErrUnavailable once the peer has
-// sent nothing at all for half a second, or immediately if the peer is already suspect; see [Client.Suspect].
-func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, out any) error {
+// askWhileResponsive implements [Question.AskWhileResponsive].
+func (c *Client) askWhileResponsive(ctx context.Context, question string, in, out any) error {
 	if c.Suspect(time.Now()) {
 		c.probe()
 		return &unsent{c.failure(errUnresponsive)}
@@ -90,7 +89,7 @@ func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, ou
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- c.Ask(ctx, question, in, out) }()
+	go func() { done <- c.ask(ctx, question, in, out) }()
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter; {
 		select {
 		case err := <-done:

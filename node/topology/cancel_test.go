@@ -78,7 +78,7 @@ func TestCancelRestoresTheRingAndDeletesTheCopies(t *testing.T) {
 func TestVetoSurvivesARestart(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.stallAtN2()
-		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == askAccept })
+		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == string(askAccept) })
 		if _, err := w.cancel("n2"); err == nil {
 			t.Fatal("the cancellation was decided without a majority")
 		}

@@ -112,7 +112,7 @@ func TestVoterTakesARequestWithoutCompactEncodings(t *testing.T) {
 			t.Fatal(err)
 		}
 		voter := w.places["n2"].keeper
-		_, err = voter.Answers()[askAccept](w.t.Context(), question)
+		_, err = answersOf(voter)[string(askAccept)](w.t.Context(), question)
 		if got := voter.hardState().Vote.Record; err != nil || got == nil || !sameRecord(got, &proposed) {
 			t.Errorf("the voter has accepted %+v, %v; want %+v", got, err, proposed)
 		}

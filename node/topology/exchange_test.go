@@ -22,7 +22,7 @@ func TestRefusedReaderLearnsTheReadRingInOneExchange(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := Knowledge{Storage: 2, Records: reader.Records, Progress: reader.Progress}.named()
-	out, err := k.answerExchange(t.Context(), &in)
+	out, err := k.answerExchange(t.Context(), in)
 	if err == nil {
 		err = reader.merge(&out)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/node/internal/ringrules"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -40,8 +41,9 @@ import (
 // does not keep its place is then removed by an ordinary version.
 
 const (
-	askExitVote = "ring-exit-vote" // It takes an exitQuestion, and returns an exitVote.
-	askRemoval  = "ring-exit"      // It takes the Knowledge of a node that may exit, and removes that node.
+	askExitVote peer.Question[exitQuestion, exitVote] = "ring-exit-vote"
+	// askRemoval takes the Knowledge of a node that may exit, and removes that node.
+	askRemoval peer.Question[Knowledge, refusal] = "ring-exit"
 )
 
 // exitVoter requests votes on this node's exit, and answers other nodes' requests. It is safe for concurrent
@@ -102,8 +104,7 @@ func (e *exitVoter) isMember() bool {
 // requestRemoval asks a member to remove this node. The exit is safe without that, so a failure is only logged.
 func (e *exitVoter) requestRemoval(ctx context.Context, proposer string) {
 	k := e.keeper
-	var refused refusal
-	err := k.ask(ctx, proposer, askRemoval, k.knowledge(), &refused)
+	refused, err := askNode(ctx, k, proposer, askRemoval, k.knowledge())
 	if err == nil && refused.Code != "" {
 		err = &refused
 	}
@@ -114,8 +115,8 @@ func (e *exitVoter) requestRemoval(ctx context.Context, proposer string) {
 	k.logger.Info("the other members have removed this node, and rebuild its replicas")
 }
 
-func (e *exitVoter) answerRemoval(ctx context.Context, in *Knowledge) (refusal, error) {
-	if err := e.keeper.learn(ctx, in); err != nil {
+func (e *exitVoter) answerRemoval(ctx context.Context, in Knowledge) (refusal, error) {
+	if err := e.keeper.learn(ctx, &in); err != nil {
 		return refusal{}, err
 	}
 	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage})), nil

@@ -42,7 +42,7 @@ func (e *exitVoter) shuttingDown() bool {
 	return e.exiting.Load() || stopping != nil && stopping()
 }
 
-func (e *exitVoter) answerVote(_ context.Context, in *exitQuestion) (exitVote, error) {
+func (e *exitVoter) answerVote(_ context.Context, in exitQuestion) (exitVote, error) {
 	k := e.keeper
 	// The order of these steps matters. A concurrent proposal either sees that the caller is stopping, or shows
 	// up in the reply as Proposing or as a higher Version.
@@ -148,10 +148,10 @@ func (e *exitVoter) askOne(ctx context.Context, m ring.Member) (exitVote, error)
 		in.Stopping = k.cfg.Storage
 	}
 	if m.Storage == k.cfg.Storage {
-		return e.answerVote(ctx, &in)
+		return e.answerVote(ctx, in)
 	}
-	var vote exitVote
-	if err := k.ask(ctx, m.Name, askExitVote, &in, &vote); err != nil {
+	vote, err := askNode(ctx, k, m.Name, askExitVote, in)
+	if err != nil {
 		return exitVote{}, err
 	}
 	return vote, nil

@@ -28,7 +28,7 @@ func TestOnlyOneOfSimultaneousExitsIsGranted(t *testing.T) {
 		w.change = func(c *Config) { c.Stopping = func() bool { return c.Name != "n1" && stopping.Load() } }
 		w.founded("n1", "n2", "n3", "n4")
 		stopping.Store(true)
-		w.withoutQuestion(askRemoval)
+		w.withoutQuestion(string(askRemoval))
 		var granted atomic.Int32
 		var callers sync.WaitGroup
 		for _, name := range []string{"n2", "n3", "n4"} {
@@ -51,7 +51,7 @@ func TestOnlyOneOfSimultaneousExitsIsGranted(t *testing.T) {
 func TestNoRingDependsOnANodeThatMayExit(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
-		w.withoutQuestion(askRemoval)
+		w.withoutQuestion(string(askRemoval))
 		w.expectExit("n3", nil)
 		k := w.places["n1"].keeper
 		if err := k.SetReplicas(w.t.Context(), 1); !errors.Is(err, ErrBusy) {
@@ -87,7 +87,7 @@ func TestExitCountsOnPersistentStoresUnlessDamaged(t *testing.T) {
 func TestExitDoesNotCountOnMembersThatDoNotVote(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
-		w.withoutQuestion(askExitVote)
+		w.withoutQuestion(string(askExitVote))
 		w.expectExit("n3", ErrTooFew)
 		w.breaks(nil)
 		w.expectExit("n3", nil)
@@ -117,7 +117,7 @@ func TestExitsLeaveAMajorityOfFourReplicas(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.replicas = 4
 		w.founded("n1", "n2", "n3", "n4", "n5")
-		w.withoutQuestion(askRemoval)
+		w.withoutQuestion(string(askRemoval))
 		w.expectExit("n5", nil)
 		w.expectExit("n4", ErrTooFew)
 	})

@@ -92,7 +92,7 @@ func (k *Keeper) spreadForce(ctx context.Context, view *membership.View, in *Kno
 		case n.Name != k.cfg.Name && planner.Up(n):
 			ctx, cancel := context.WithTimeout(ctx, askTimeout)
 			defer cancel()
-			_ = k.ask(ctx, n.Name, askForce, in, nil) // The generation does not need this node.
+			_, _ = askNode(ctx, k, n.Name, askForce, *in) // The generation does not need this node.
 		}
 		return nil
 	}
@@ -118,7 +118,7 @@ func (k *Keeper) mustLearn(view *membership.View, in *Knowledge) []string {
 func (k *Keeper) sendForce(ctx context.Context, name string, in *Knowledge) error {
 	var err error
 	for failures := 0; failures < 3; {
-		if err = k.ask(ctx, name, askForce, in, nil); err == nil || ctx.Err() != nil {
+		if _, err = askNode(ctx, k, name, askForce, *in); err == nil || ctx.Err() != nil {
 			return err
 		}
 		k.pause(ctx, &failures)

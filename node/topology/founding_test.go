@@ -182,7 +182,7 @@ func TestInvalidRecordIsNeitherProposedNorAccepted(t *testing.T) {
 			t.Errorf("propose = %v, want ring.ErrInvalid", err)
 		}
 		in := voteQuestion{Knowledge: k.knowledge(), Version: bad.Version, Ballot: Ballot{Round: 99}, Record: &bad}
-		if out, err := w.places["n2"].keeper.answerAccept(w.t.Context(), &in); !errors.Is(err, ring.ErrInvalid) {
+		if out, err := w.places["n2"].keeper.answerAccept(w.t.Context(), in); !errors.Is(err, ring.ErrInvalid) {
 			t.Errorf("answerAccept = %+v, %v; want ring.ErrInvalid", out.Vote, err)
 		}
 		w.start("n5", false)

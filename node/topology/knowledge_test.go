@@ -72,7 +72,7 @@ func TestLaggingVoterGetsTheMissedRecordFromTheProposer(t *testing.T) {
 		if err := k.SetReplicas(w.t.Context(), 2); err != nil {
 			w.t.Fatal(err)
 		}
-		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == askExchange })
+		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == string(askExchange) })
 		w.kill("n2")
 		if err := k.Forget(w.t.Context(), "n2", false); err != nil {
 			w.t.Errorf("Forget, which needs n3's vote = %v, want nil", err)

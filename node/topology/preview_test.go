@@ -241,7 +241,7 @@ var previewTrials = map[string]func(tr *previewTrial){
 	"exit": func(tr *previewTrial) {
 		said := tr.places[tr.last()].keeper.knowledge()
 		tr.compareIntent(planner.Exit{Storage: said.Storage}, func(ctx context.Context) error {
-			refused, err := tr.keeper().exits.answerRemoval(ctx, &said)
+			refused, err := tr.keeper().exits.answerRemoval(ctx, said)
 			if refused.Code != "" {
 				return &refused
 			}

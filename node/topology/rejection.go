@@ -11,14 +11,16 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // A member that rejects a change for lack of space tells all nodes. So each can report it, and the other members do
 // not repeat the check. Rejections are not saved. They expire unless the next check renews them.
 
+const askRejected peer.Question[rejectionNotice, struct{}] = "ring-rejected"
+
 const (
-	askRejected = "ring-rejected"
 	// recheckAfter is how long a rejected change waits for its next check.
 	recheckAfter = 5 * time.Second
 	rejectionAge = 3 * recheckAfter
@@ -136,13 +138,14 @@ func (k *Keeper) publishRejections(ctx context.Context, notice rejectionNotice) 
 		if n.Name == k.cfg.Name || !planner.Up(n) {
 			return nil
 		}
-		return k.ask(ctx, n.Name, askRejected, &notice, nil)
+		_, err := askNode(ctx, k, n.Name, askRejected, notice)
+		return err
 	})
 	k.complain("cannot tell all nodes of a refused topology change", errors.Join(errs...))
 }
 
-func (k *Keeper) answerRejected(_ context.Context, notice *rejectionNotice) (struct{}, error) {
-	k.rejected.add(notice)
+func (k *Keeper) answerRejected(_ context.Context, notice rejectionNotice) (struct{}, error) {
+	k.rejected.add(&notice)
 	for _, r := range notice.Rejections {
 		if r.Member.Storage == k.cfg.Storage {
 			k.logRejection(&r)
@@ -153,7 +156,7 @@ func (k *Keeper) answerRejected(_ context.Context, notice *rejectionNotice) (str
 
 // logRejection logs a rejection at most once a minute.
 func (k *Keeper) logRejection(r *Rejection) {
-	if k.complaints.Allow(askRejected + r.Member.Name) {
+	if k.complaints.Allow(string(askRejected) + r.Member.Name) {
 		k.logger.Warn("a topology change is refused for lack of space; thunderdb status has advice",
 			"change", string(r.Kind), "node", r.Member.Name, "reason", r.Shortage.Figures)
 	}

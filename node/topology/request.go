@@ -72,8 +72,8 @@ func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) er
 func (k *Keeper) askChange(ctx context.Context, name string, in changeQuestion) error {
 	in.Knowledge = k.knowledge()
 	in.CheckSpace = !IgnoresSpace(ctx)
-	var out refusal
-	if err := k.ask(ctx, name, askChange, &in, &out); err != nil {
+	out, err := askNode(ctx, k, name, askChange, in)
+	if err != nil {
 		return fmt.Errorf("%s of %s: %w", askChange, name, err)
 	}
 	if out.Code != "" {
@@ -82,7 +82,7 @@ func (k *Keeper) askChange(ctx context.Context, name string, in changeQuestion) 
 	return k.Refresh(ctx, name)
 }
 
-func (k *Keeper) answerChange(ctx context.Context, in *changeQuestion) (refusal, error) {
+func (k *Keeper) answerChange(ctx context.Context, in changeQuestion) (refusal, error) {
 	if err := k.learn(ctx, &in.Knowledge); err != nil {
 		return refusal{}, err
 	}

@@ -28,7 +28,7 @@ func TestConcurrentRequestsSucceedIfVotesAreSlow(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := []string{"n1", "n2", "n3", "n4"}
 		w.founded(names...)
-		delays := map[string]time.Duration{askPrepare: 100 * time.Millisecond, askAccept: 2 * time.Second}
+		delays := map[string]time.Duration{string(askPrepare): 100 * time.Millisecond, string(askAccept): 2 * time.Second}
 		w.breaks(func(_, _, question string) (time.Duration, bool) { return delays[question], false })
 		began := time.Now()
 		var requests sync.WaitGroup

@@ -37,7 +37,7 @@ func TestJoinNeedsAtMost25ExchangesPerMember(t *testing.T) {
 		names := w.foundedOf(members)
 		var talks atomic.Int64
 		w.breaks(func(_, _, question string) (time.Duration, bool) {
-			if question == askExchange {
+			if question == string(askExchange) {
 				talks.Add(1)
 			}
 			return time.Millisecond, false
@@ -58,7 +58,7 @@ func TestJoinCompletesIfSomeMembersCannotReachTheRelay(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := w.foundedOf(smallCluster + 1)
 		w.breaks(func(from, to, question string) (time.Duration, bool) {
-			return 0, question == askExchange && min(from, to) == "n01" && max(from, to) > "n05" && max(from, to) != "new"
+			return 0, question == string(askExchange) && min(from, to) == "n01" && max(from, to) > "n05" && max(from, to) != "new"
 		})
 		w.start("new", false)
 		w.await(len(names)+1, append(names, "new")...)

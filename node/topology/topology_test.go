@@ -170,7 +170,7 @@ func TestMembersCompleteTheVoteOfADeadProposer(t *testing.T) {
 		n2 := w.places["n2"].keeper
 		accepted := func() bool { return n2.hardState().Vote.Record != nil }
 		w.breaks(func(from, to, question string) (time.Duration, bool) {
-			if from == "n1" && (accepted() || question == askAccept && to == "n3") {
+			if from == "n1" && (accepted() || question == string(askAccept) && to == "n3") {
 				return time.Hour, true // so it tells nobody what was decided
 			}
 			return 0, false

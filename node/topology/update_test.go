@@ -392,7 +392,7 @@ func TestUnsavedStateIsNeitherUsedNorPublished(t *testing.T) {
 				s.Version(), w.state("n1").Progress)
 		}
 		vote := voteQuestion{Version: 3, Ballot: Ballot{Round: 9, Storage: 9}}
-		if out, err := k.answerPrepare(w.t.Context(), &vote); !errors.Is(err, errDisk) {
+		if out, err := k.answerPrepare(w.t.Context(), vote); !errors.Is(err, errDisk) {
 			t.Errorf("answerPrepare = %+v, %v; want errDisk", out.Vote, err)
 		}
 	})

@@ -93,7 +93,7 @@ func TestWithdrawalWaitsForASilentProposer(t *testing.T) {
 		w.founded("n1", "n2")
 		var proposer atomic.Value
 		w.breaks(func(from, to, question string) (time.Duration, bool) {
-			if question == askAccept {
+			if question == string(askAccept) {
 				proposer.CompareAndSwap(nil, from)
 				return voteTimeout / 2, false
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 	"github.com/thunderdb/thunderdb/test/testkit/simnet"
@@ -256,8 +257,15 @@ var (
 	errForeign = errors.New("of another cluster")
 )
 
-// Ask implements Asker. It encodes messages as JSON, as the real network does.
-func (a asker) Ask(ctx context.Context, node, question string, in, out any) error {
+// answersOf returns the handlers of a keeper.
+func answersOf(k *Keeper) peer.Answers {
+	answers := peer.Answers{}
+	k.Register(answers)
+	return answers
+}
+
+// Carry implements peer.Carrier. It encodes messages as JSON, as the real network does.
+func (a asker) Carry(ctx context.Context, node, question string, in, out any) error {
 	raw, err := json.Marshal(in)
 	if err != nil {
 		return err
@@ -265,10 +273,10 @@ func (a asker) Ask(ctx context.Context, node, question string, in, out any) erro
 	var reply any
 	err = a.w.travel(ctx, a.from, node, question, func(to *place) (err error) {
 		a.w.arrives(node, raw)
-		reply, err = to.keeper.Answers()[question](ctx, raw)
+		reply, err = answersOf(to.keeper)[question](ctx, raw)
 		return err
 	})
-	if err != nil || out == nil {
+	if err != nil {
 		return err
 	}
 	if raw, err = json.Marshal(reply); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // The limits of a query's lists.
@@ -27,20 +28,25 @@ const (
 // peers reaches the monitors of the other members; see [node.Asker].
 type peers interface {
 	Members() []string
-	Ask(ctx context.Context, member string, q *query) (*report, error)
+	Ask(ctx context.Context, member string, q query) (report, error)
 }
 
-// Attach connects the monitor to those of the other members. It must be called before n runs.
-func (m *Monitor) Attach(n *node.Node) { m.peers = m.question().Register(n) }
+const question peer.Question[query, report] = "top"
 
-func (m *Monitor) question() node.Question[query, report] {
-	return node.Question[query, report]{Name: "top", Serve: m.serve, WhileResponsive: true}
+// Attach connects the monitor to those of the other members. It must be called before n runs.
+func (m *Monitor) Attach(n *node.Node) {
+	question.Register(n.Answers(), m.serve)
+	m.peers = askerOf(n)
+}
+
+func askerOf(n *node.Node) node.Asker[query, report] {
+	return node.Asker[query, report]{From: n, Question: question, WhileResponsive: true}
 }
 
 // serve answers another member's query.
-func (m *Monitor) serve(ctx context.Context, q *query) (*report, error) {
+func (m *Monitor) serve(ctx context.Context, q query) (report, error) {
 	q.Limit = min(max(q.Limit, 1), MaxSlowLogLimit)
-	return m.report(ctx, q), nil
+	return *m.report(ctx, &q), nil
 }
 
 // ask returns the report of each member, by name. One that does not answer in time is Missing.
@@ -66,7 +72,11 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 		if !slices.Contains(reachable, name) {
 			return nil, nil
 		}
-		return m.peers.Ask(ctx, name, q)
+		answer, err := m.peers.Ask(ctx, name, *q)
+		if err != nil {
+			return nil, err
+		}
+		return &answer, nil
 	})
 	reports := make([]*report, len(replies))
 	for i, reply := range replies {

@@ -34,26 +34,25 @@ type cluster struct {
 
 func (c *cluster) Members() []string { return append([]string{"a", "b"}, c.failing...) }
 
-func (c *cluster) Ask(ctx context.Context, member string, q *query) (*report, error) {
+func (c *cluster) Ask(ctx context.Context, member string, q query) (report, error) {
 	if member == "silent" {
 		<-ctx.Done()
 	}
 	m := map[string]*Monitor{"a": c.a, "b": c.b}[member]
 	if m == nil {
-		return nil, errors.New("no answer")
+		return report{}, errors.New("no answer")
 	}
-	answer, err := m.question().Serve(ctx, throughJSON(c.t, q))
+	answer, err := m.serve(ctx, throughJSON(c.t, q))
 	if err != nil {
-		return nil, err
+		return report{}, err
 	}
 	return throughJSON(c.t, answer), nil
 }
 
 // throughJSON returns a value as another node receives it.
-func throughJSON[T any](t *testing.T, in *T) *T {
-	out := new(T)
+func throughJSON[T any](t *testing.T, in T) (out T) {
 	encoded, err := json.Marshal(in)
-	if err := errors.Join(err, json.Unmarshal(encoded, out)); err != nil {
+	if err := errors.Join(err, json.Unmarshal(encoded, &out)); err != nil {
 		t.Error(err)
 	}
 	return out
@@ -427,7 +426,7 @@ func BenchmarkObserve(b *testing.B) {
 
 func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	if q := New("a", hclog.NewNullLogger()).question(); q.Name != "top" || !q.WhileResponsive {
+	if q := askerOf(nil); q.Question != "top" || !q.WhileResponsive {
 		t.Errorf("got %+v", q)
 	}
 }

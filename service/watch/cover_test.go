@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // paired is a node whose only member is another hub.
@@ -42,8 +43,8 @@ func (n *paired) List(ctx context.Context, req node.ListRequest) (node.Page, err
 	return n.single.List(ctx, req)
 }
 
-func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
-	req := *in.(*request)
+func (n *paired) Carry(ctx context.Context, _, question string, in, out any) error {
+	req := in.(request)
 	n.sent.Add(int64(len(req.Scopes) + len(req.Add) + len(req.Remove)))
 	if !req.isPoll() {
 		time.Sleep(time.Millisecond) // concurrent changes share the next call
@@ -52,7 +53,9 @@ func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
 	if len(raw) > 2*maxCoverBytes {
 		return fmt.Errorf("a request of %d bytes", len(raw))
 	}
-	answer, err := n.other.Answer(ctx, raw)
+	answers := peer.Answers{}
+	n.other.Register(answers)
+	answer, err := answers[question](ctx, raw)
 	if err != nil {
 		return err
 	}

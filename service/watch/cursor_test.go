@@ -52,8 +52,8 @@ func TestCursorDoesNotPassAChangeThatCannotBeRead(t *testing.T) {
 // partitioned is a node that cannot reach the other two members.
 type partitioned struct{ *single }
 
-func (partitioned) Members() ([]string, int)                    { return []string{"n", "n2", "n3"}, 1 }
-func (partitioned) Ask(context.Context, string, any, any) error { return peer.ErrUnavailable }
+func (partitioned) Members() ([]string, int)                              { return []string{"n", "n2", "n3"}, 1 }
+func (partitioned) Carry(context.Context, string, string, any, any) error { return peer.ErrUnavailable }
 
 func TestCursorStandsStillWhileAMajorityIsSilent(t *testing.T) {
 	t.Parallel()

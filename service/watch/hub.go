@@ -50,7 +50,7 @@ type Node interface {
 	List(ctx context.Context, req node.ListRequest) (node.Page, error)
 	PinTombstones() (since int64, release func())
 	HoldTombstones()
-	Ask(ctx context.Context, member string, in, out any) error
+	peer.Carrier
 	Members() (names []string, tolerated int)
 	HasReplica(member string, key []byte) bool
 	Flushes() [namespace.Databases]uint64

@@ -132,15 +132,14 @@ func (s *session) runLink(ctx context.Context, l *link) {
 	}
 }
 
-func (s *session) call(ctx context.Context, l *link, req request) (r reply, err error) {
+func (s *session) call(ctx context.Context, l *link, req request) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	req.Node = s.node.Name()
 	if l.name == req.Node {
 		return s.hub.source.serve(ctx, &req)
 	}
-	err = s.node.Ask(ctx, l.name, &req, &r)
-	return r, err
+	return question.AskNode(ctx, s.node, l.name, req)
 }
 
 // openFeed opens a feed, and then sends all scopes.

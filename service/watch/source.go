@@ -3,9 +3,7 @@ package watch
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 const (
@@ -134,13 +133,11 @@ func (h *Hub) Committed(e *kv.Entry) {
 	h.source.send(hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted})
 }
 
-// Answer implements node.WatchLayer.
-func (h *Hub) Answer(ctx context.Context, raw json.RawMessage) (any, error) {
-	var req request
-	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, fmt.Errorf("decode a watch request: %w", err)
-	}
-	return h.source.serve(ctx, &req)
+const question peer.Question[request, reply] = "watch"
+
+// Register implements node.WatchLayer.
+func (h *Hub) Register(answers peer.Answers) {
+	question.Register(answers, func(ctx context.Context, req request) (reply, error) { return h.source.serve(ctx, &req) })
 }
 
 func (s *source) all() []*feed {

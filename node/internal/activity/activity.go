@@ -10,10 +10,10 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-const (
-	// Question asks a node for a count of requests. Its argument is a [Query].
-	Question = "activity"
+// Question asks a node for a count of requests.
+const Question peer.Question[Query, int64] = "activity"
 
+const (
 	// sampleEvery is the minimum time between two samples of a node.
 	sampleEvery = 100 * time.Millisecond
 	askTimeout  = time.Second
@@ -29,8 +29,7 @@ type Query struct {
 func (q Query) Ask(ctx context.Context, peers *peer.Directory, node string) (count int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	err = peers.Ask(ctx, node, Question, q, &count)
-	return count, err
+	return Question.AskNode(ctx, peers, node, q)
 }
 
 // Threshold defines when a node is busy.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -13,10 +12,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-const (
-	footprintQuestion = "footprint"
-	footprintTimeout  = 2 * time.Second
-)
+const footprintQuestion peer.Question[struct{}, forecast.Store] = "footprint"
+
+const footprintTimeout = 2 * time.Second
 
 // gauge collects what the nodes report about their space. It is safe for concurrent use.
 type gauge struct {
@@ -26,8 +24,8 @@ type gauge struct {
 }
 
 // Register makes a server report this node's space.
-func (a *Admin) Register(server *peer.Server) {
-	server.Answer(footprintQuestion, func(ctx context.Context, _ json.RawMessage) (any, error) { return a.gauge.own(ctx), nil })
+func (a *Admin) Register(answers peer.Answers) {
+	footprintQuestion.Register(answers, func(ctx context.Context, _ struct{}) (forecast.Store, error) { return a.gauge.own(ctx), nil })
 }
 
 // all returns the reports of the nodes that answer in time.
@@ -36,7 +34,7 @@ func (g gauge) all(ctx context.Context) forecast.Stores {
 	defer cancel()
 	own := make(chan forecast.Store, 1) // The store may hang.
 	go func() { own <- g.own(ctx) }()
-	stores, _, _ := member.AskAll[forecast.Store](ctx, g.self, footprintQuestion, struct{}{}) // A silent node has no known size.
+	stores, _, _ := member.AskAll(ctx, g.self, footprintQuestion, struct{}{}) // A silent node has no known size.
 	select {
 	case stores[g.self.Name] = <-own:
 	case <-ctx.Done():

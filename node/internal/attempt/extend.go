@@ -10,9 +10,6 @@ import (
 // then asks the client's node to raise the limit, which costs less than sending the write again. That node
 // agrees only while it waits for the coordinator, so its barrier is above every limit that it has granted.
 
-// ExtendQuestion is the control call that takes an [ExtensionRequest] and returns an [Extension].
-const ExtendQuestion = "extend-tickets"
-
 // ExtensionRequest names tickets that are about to expire.
 type ExtensionRequest struct {
 	IDs []uint64 `json:"ids"`

@@ -108,9 +108,6 @@ func (l *Log) trim(now time.Time) {
 // KeyHash returns what stands for a key in logs.
 func KeyHash(key []byte) uint64 { return xxhash.Sum64(key) }
 
-// Question is the name of the control call that takes a Query and returns a Report.
-const Question = "attempts"
-
 // Query asks for the records of some keys.
 type Query struct {
 	Keys  []uint64 `json:"keys"`  // see KeyHash

@@ -321,7 +321,7 @@ func (s *Seeder) shareWithMajority(ctx context.Context) (round seedRound, err er
 }
 
 func (s *Seeder) share(ctx context.Context) (seedRound, error) {
-	answers, rejected, unreachable := member.AskAll[seedAnswer](ctx, s.Self, seedQuestion, s.Log.snapshot())
+	answers, rejected, unreachable := member.AskAll(ctx, s.Self, seedQuestion, s.Log.snapshot())
 	allAnswered := unreachable == nil && len(rejected) == 0
 	for _, answer := range answers {
 		if err := s.merge(ctx, answer.Marks); err != nil {

@@ -94,7 +94,7 @@ type memberAnswers struct {
 
 // askMembers asks for the members' marks. The node does not save them, because it may end up in another cluster.
 func (s *Seeder) askMembers(ctx context.Context, members []ring.Member) memberAnswers {
-	answers, _, _ := member.AskAll[seedAnswer](ctx, s.Self, seedQuestion, seedMarks{}) // The count shows any failures.
+	answers, _, _ := member.AskAll(ctx, s.Self, seedQuestion, seedMarks{}) // The count shows any failures.
 	all := memberAnswers{members: len(members)}
 	for _, m := range members {
 		if founders := s.founders.Load(); founders != nil && m.Name != s.Self.Name && slices.Contains(*founders, m.Name) {

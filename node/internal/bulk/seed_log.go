@@ -14,17 +14,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 const (
-	seedsName    = "seeds" // in the store's metadata
-	seedsFormat  = 1
-	seedsWhat    = "the list of loaded files"
-	seedQuestion = "seeds" // takes seedMarks and returns a seedAnswer
+	seedsName   = "seeds" // in the store's metadata
+	seedsFormat = 1
+	seedsWhat   = "the list of loaded files"
 	// seedGossip is how often a node compares its records with those of one other member.
 	seedGossip = 30 * time.Second
 )
@@ -37,6 +35,9 @@ type savedSeeds struct {
 func saveSeeds(ctx context.Context, meta kv.Metadata, marks seedMarks) error {
 	return kv.SaveJSON(ctx, meta, seedsName, seedsWhat, savedSeeds{seedsFormat, marks})
 }
+
+// seedQuestion exchanges the records of two nodes.
+const seedQuestion peer.Question[seedMarks, seedAnswer] = "seeds"
 
 type seedAnswer struct {
 	Marks   seedMarks `json:"marks"`
@@ -118,8 +119,8 @@ func (l *SeedLog) Carry(ctx context.Context, meta kv.Metadata, empty bool) error
 }
 
 // Register makes a server answer the other nodes' questions about seeds.
-func (s *Seeder) Register(server *peer.Server) {
-	member.Call[seedMarks, seedAnswer]{Question: seedQuestion, Serve: s.answer}.Register(server)
+func (s *Seeder) Register(answers peer.Answers) {
+	seedQuestion.Register(answers, s.answer)
 }
 
 func (s *Seeder) answer(ctx context.Context, in seedMarks) (seedAnswer, error) {
@@ -167,8 +168,11 @@ func (s *Seeder) Run(ctx context.Context) error {
 func (s *Seeder) exchangeMarks(ctx context.Context) seedMarks {
 	members := s.Self.Keeper.State().Ring.Members()
 	name := members[rand.N(len(members))].Name
-	var answer seedAnswer
-	if name == s.Self.Name || s.Self.Peers.Ask(ctx, name, seedQuestion, s.Log.snapshot(), &answer) != nil {
+	if name == s.Self.Name {
+		return nil
+	}
+	answer, err := seedQuestion.AskNode(ctx, s.Self.Peers, name, s.Log.snapshot())
+	if err != nil {
 		return nil
 	}
 	return answer.Marks

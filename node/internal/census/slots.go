@@ -15,9 +15,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// SlotQuestion is the peer question of a SlotRequest.
-const SlotQuestion = "count-slots"
-
 // SlotRequest asks a replica for SlotCounts. Ring and Read are the ring versions of a peer.Call.
 type SlotRequest struct {
 	Ring  uint64            `json:"ring"`

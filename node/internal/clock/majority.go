@@ -2,7 +2,6 @@ package clock
 
 import (
 	"context"
-	"encoding/json"
 	"iter"
 	"maps"
 	"slices"
@@ -110,11 +109,13 @@ func (c *Clock) Await() {
 	}
 }
 
-// Question names the control call that returns a node's wall clock in Unix milliseconds; see [peer.Client.Ask].
-const Question = "clock"
+// question returns a node's wall clock in Unix milliseconds.
+const question peer.Question[struct{}, int64] = "clock"
 
-// Answer is the handler for the control call [Question].
-func (c *Clock) Answer(context.Context, json.RawMessage) (any, error) { return c.stamps.Now(), nil }
+// Register makes a server tell other nodes the time.
+func (c *Clock) Register(answers peer.Answers) {
+	question.Register(answers, func(context.Context, struct{}) (int64, error) { return c.stamps.Now(), nil })
+}
 
 func (m *majority) now() int64 { return m.others.Load().correct(m.own.Now(), time.Now()) }
 

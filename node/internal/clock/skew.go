@@ -25,9 +25,10 @@ const futureAfter = 2 * boundAhead
 func read(ctx context.Context, own *kv.Clock, client *peer.Client) (reading, health.ClockOffset, error) {
 	r := reading{asked: time.Now()}
 	before := own.Now()
-	err := client.Ask(ctx, Question, struct{}{}, &r.ms)
+	ms, err := question.Ask(ctx, client, struct{}{})
 	after := own.Now()
 	r.answered = time.Now()
+	r.ms = ms
 	return r, health.ClockOffset{
 		Min: time.Duration(r.ms-max(before, after)) * time.Millisecond,
 		Max: time.Duration(r.ms-min(before, after)) * time.Millisecond,

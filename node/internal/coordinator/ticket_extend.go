@@ -6,9 +6,13 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // This file asks for more time for forwarded writes; see package attempt. node/ticket.go grants it.
+
+// ExtendQuestion asks the node of a client to extend the tickets of its writes.
+const ExtendQuestion peer.Question[attempt.ExtensionRequest, attempt.Extension] = "extend-tickets"
 
 const (
 	// extendMargin is how much of its window a write needs to get its version, which may take a quorum read.
@@ -43,11 +47,11 @@ func (c *Coordinator) extendTicketsOf(ctx context.Context, from string, ops []kv
 		if len(request.IDs) == 0 {
 			return
 		}
-		var granted attempt.Extension
 		client, err := c.Self.Peers.Client(from)
-		if err == nil {
-			err = client.AskWhileResponsive(ctx, attempt.ExtendQuestion, request, &granted)
+		if err != nil {
+			return
 		}
+		granted, err := ExtendQuestion.AskWhileResponsive(ctx, client, request)
 		if err != nil || len(granted.IDs) == 0 {
 			return
 		}

@@ -7,10 +7,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // SizesQuestion asks a node for the [Sizes] of the partitions that it serves.
-const SizesQuestion = "partition-sizes"
+const SizesQuestion peer.Question[peer.Null, Sizes] = "partition-sizes"
 
 // Sizes has the [Size] of some partitions.
 type Sizes map[int]int64

@@ -29,7 +29,7 @@ type Flusher struct {
 	Now     func() int64 // in Unix milliseconds
 }
 
-type flushCall = member.Call[replica.FlushRequest, replica.FlushAnswer]
+type flushCall = member.Broadcaster[replica.FlushRequest, replica.FlushAnswer]
 
 func (f *Flusher) prepare() flushCall {
 	return flushCall{Question: replica.PrepareFlushQuestion, Serve: f.Replica.PrepareFlush}
@@ -40,9 +40,9 @@ func (f *Flusher) commit() flushCall {
 }
 
 // Register makes a server answer both phases.
-func (f *Flusher) Register(server *peer.Server) {
-	f.prepare().Register(server)
-	f.commit().Register(server)
+func (f *Flusher) Register(answers peer.Answers) {
+	replica.PrepareFlushQuestion.Register(answers, f.Replica.PrepareFlush)
+	replica.FlushQuestion.Register(answers, f.Replica.Flush)
 }
 
 // Flush deletes all keys of a database, or of namespace.All.

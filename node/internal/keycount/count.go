@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/quorums"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -32,7 +33,7 @@ type KeyCount struct {
 // Counter counts the cluster's keys. It is safe for concurrent use.
 type Counter struct {
 	Self *member.Self
-	member.Call[replica.CountRequest, countAnswer]
+	member.Broadcaster[replica.CountRequest, countAnswer]
 
 	quorums quorums.Cache
 	shared  sharedCounts
@@ -42,12 +43,15 @@ type Counter struct {
 func NewCounter(self *member.Self, local *replica.Replica) *Counter {
 	c := &Counter{Self: self}
 	c.shared.turn = make(chan struct{}, 1)
-	c.Question = replica.CountQuestion
+	c.Question = countQuestion
 	c.Serve = func(ctx context.Context, req replica.CountRequest) (countAnswer, error) {
 		return answerCount(ctx, local, req)
 	}
 	return c
 }
+
+// Register makes a server answer the counters of other nodes.
+func (c *Counter) Register(answers peer.Answers) { countQuestion.Register(answers, c.Serve) }
 
 // Count returns the size of each database. A claim counts as a key without a TTL.
 func (c *Counter) Count(ctx context.Context) ([]KeyCount, error) {

@@ -32,7 +32,7 @@ type ClaimReader interface {
 type SlotCounter struct {
 	Self   *member.Self
 	Claims ClaimReader
-	member.Call[census.SlotRequest, census.SlotCounts]
+	member.Broadcaster[census.SlotRequest, census.SlotCounts]
 }
 
 // Count returns what a listing of database 0 would find, or ErrCounting if the replicas of a partition differ.

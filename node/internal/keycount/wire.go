@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // A replica's tallies are most of the cost of a count, so they travel in a compact form that has about a third of the
@@ -16,6 +17,9 @@ import (
 //	uvarint    Keys
 //	uvarint    Expiring
 //	4 bytes    Hash, little-endian
+
+// countQuestion counts the keys of a replica.
+const countQuestion peer.Question[replica.CountRequest, countAnswer] = "count"
 
 // countAnswer has its tallies in Compact instead of Encoded.
 type countAnswer struct {

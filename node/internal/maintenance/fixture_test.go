@@ -173,18 +173,18 @@ func (n *testNode) start(ctx context.Context, s setup, host *simnet.Host, mergin
 	})
 	must(t, err)
 
-	server := peer.NewServer(peer.ServerConfig{Self: self, Clock: hlc}, n.Replica)
-	for question, answer := range keeper.Answers() {
-		server.Answer(question, answer)
-	}
-	for question, answer := range n.Replica.Answers() {
-		server.Answer(question, func(ctx context.Context, request json.RawMessage) (any, error) {
+	answers := peer.Answers{}
+	n.Replica.Register(answers)
+	for question, answer := range answers {
+		answers[question] = func(ctx context.Context, request json.RawMessage) (any, error) {
 			if err := n.disk.reach("answer " + question); err != nil {
 				return nil, err
 			}
 			return answer(ctx, request)
-		})
+		}
 	}
+	keeper.Register(answers)
+	server := peer.NewServer(peer.ServerConfig{Self: self, Clock: hlc, Answers: answers}, n.Replica)
 	listener, err := host.Listen(1)
 	must(t, err)
 	running.Go(func() { _ = server.Serve(ctx, listener) })

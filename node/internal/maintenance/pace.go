@@ -2,7 +2,6 @@ package maintenance
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -26,15 +25,8 @@ const (
 
 var busyNode = activity.Threshold{Rate: 100, Hold: time.Second}
 
-// ActivityQuestion asks a node how many requests it has served; see [Maintenance.AnswerActivity].
-const ActivityQuestion = activity.Question
-
-// AnswerActivity answers [ActivityQuestion].
-func (m *Maintenance) AnswerActivity(context.Context, json.RawMessage) (any, error) {
-	return m.activity(), nil
-}
-
-func (m *Maintenance) activity() int64 {
+// Requests returns how many requests the node has served, including those as a replica.
+func (m *Maintenance) Requests() int64 {
 	if m.Activity == nil {
 		return 0
 	}
@@ -57,7 +49,7 @@ func (m *Maintenance) copyPaced(ctx context.Context, to *target, from antientrop
 			return
 		}
 		const thisNode = ""
-		p.nodes.Sample(thisNode, busyNode, func() (int64, error) { return m.activity(), nil })
+		p.nodes.Sample(thisNode, busyNode, func() (int64, error) { return m.Requests(), nil })
 		p.nodes.Sample(with.member.Name, busyNode, func() (int64, error) { return activity.Query{}.Ask(ctx, m.Peers, with.member.Name) })
 		p.pause(ctx, took, page)
 	}

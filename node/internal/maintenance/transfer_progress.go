@@ -65,14 +65,10 @@ func (c copier) learnSizes(ctx context.Context, from *source) error {
 	if !c.meter().LacksSize(from.partitions) {
 		return nil
 	}
-	client, err := c.Peers.To(from.member)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(sizesTimeout))
 	defer cancel()
-	var sizes copying.Sizes
-	if err := client.Ask(ctx, copying.SizesQuestion, nil, &sizes); err != nil {
+	sizes, err := copying.SizesQuestion.AskMember(ctx, c.Peers, from.member, nil)
+	if err != nil {
 		return err
 	}
 	c.meter().Learn(time.Now(), sizes)

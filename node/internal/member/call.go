@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,53 +25,29 @@ const (
 	askTimeout        = 2 * time.Second        // of AskAll
 )
 
-// Call is a control call that every member serves.
-type Call[In, Out any] struct {
-	Question string
-	Serve    func(context.Context, In) (Out, error)
-	// NeedsStragglers says that the caller can fail without the answers that Broadcast stops waiting for.
-	NeedsStragglers bool
-}
-
-// CallOf returns the call of a question that has an answer function already. That function must return an Out.
-func CallOf[In, Out any](question string, answer peer.AnswerFunc) Call[In, Out] {
-	serve := func(ctx context.Context, in In) (none Out, _ error) {
-		raw, err := json.Marshal(in)
-		if err != nil {
-			return none, fmt.Errorf("encode %s: %w", question, err)
-		}
-		out, err := answer(ctx, raw)
-		if err != nil {
-			return none, err
-		}
-		return out.(Out), nil
-	}
-	return Call[In, Out]{Question: question, Serve: serve}
-}
-
-// Register makes a server answer the call.
-func (c Call[In, Out]) Register(server *peer.Server) {
-	server.Answer(c.Question, func(ctx context.Context, raw json.RawMessage) (any, error) {
-		var in In
-		if err := json.Unmarshal(raw, &in); err != nil {
-			return nil, fmt.Errorf("decode %s: %w", c.Question, err)
-		}
-		return c.Serve(ctx, in)
-	})
-}
-
-// Ask calls one member, which may be this node.
-func (c Call[In, Out]) Ask(ctx context.Context, me *Self, m *ring.Member, in In) (out Out, err error) {
-	var other *peer.Client
+// Ask sends a request to one member. If that is this node, it calls serve instead, which then shares the memory of the
+// request and the reply with the caller.
+func Ask[In, Out any](
+	ctx context.Context, me *Self, m *ring.Member, question peer.Question[In, Out], serve func(context.Context, In) (Out, error), in In,
+) (out Out, err error) {
 	if m.Storage == me.ID {
-		out, err = c.Serve(ctx, in)
-	} else if other, err = me.Peers.To(m); err == nil {
-		err = other.Ask(ctx, c.Question, in, &out)
+		out, err = serve(ctx, in)
+	} else {
+		out, err = question.AskMember(ctx, me.Peers, m, in)
 	}
 	if errors.Is(err, peer.ErrStale) {
 		err = &Refused{By: m.Name, Err: err}
 	}
 	return out, err
+}
+
+// Broadcaster sends a question to all members.
+type Broadcaster[In, Out any] struct {
+	Question peer.Question[In, Out]
+	// Serve answers for this node; see [Ask].
+	Serve func(context.Context, In) (Out, error)
+	// NeedsStragglers says that the caller can fail without the answers that Broadcast stops waiting for.
+	NeedsStragglers bool
 }
 
 // reply is a member's answer to a broadcast.
@@ -84,7 +59,7 @@ type reply[Out any] struct {
 
 // Broadcast asks all members and returns their answers by storage ID. It fails unless enough accepts
 // the answers. Calls to slow members continue in the background until ctx's deadline.
-func (c Call[In, Out]) Broadcast(
+func (b Broadcaster[In, Out]) Broadcast(
 	ctx context.Context, me *Self, s *topology.State, in In, enough func(map[uint64]Out) bool,
 ) (map[uint64]Out, error) {
 	members := Active(s)
@@ -95,13 +70,13 @@ func (c Call[In, Out]) Broadcast(
 	}
 	awaited := map[uint64]bool{} // These members are worth a moment even if there are enough answers.
 	for _, m := range members {
-		if c.awaits(me, &m) {
+		if b.awaits(me, &m) {
 			awaited[m.Storage] = true
 		}
 		me.Background.Go(func() {
 			ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 			defer cancel()
-			out, err := c.Ask(ctx, me, &m, in)
+			out, err := Ask(ctx, me, &m, b.Question, b.Serve, in)
 			replies <- reply[Out]{m.Storage, out, err}
 		})
 	}
@@ -120,17 +95,17 @@ func (c Call[In, Out]) Broadcast(
 			default:
 				answers[r.from] = r.out
 				if grace == nil && enough(answers) {
-					grace = time.After(c.patience())
+					grace = time.After(b.patience())
 				}
 			}
 			delete(awaited, r.from)
 			unanswered = withoutMember(unanswered, r.from)
 			if grace != nil && len(awaited) == 0 {
-				c.watchStragglers(me, unanswered, replies)
+				b.watchStragglers(me, unanswered, replies)
 				return answers, nil
 			}
 		case <-grace:
-			c.watchStragglers(me, unanswered, replies)
+			b.watchStragglers(me, unanswered, replies)
 			return answers, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -140,16 +115,16 @@ func (c Call[In, Out]) Broadcast(
 }
 
 // awaits reports whether a member is worth a moment even if there are enough answers.
-func (c Call[In, Out]) awaits(me *Self, m *ring.Member) bool {
-	if c.NeedsStragglers {
+func (b Broadcaster[In, Out]) awaits(me *Self, m *ring.Member) bool {
+	if b.NeedsStragglers {
 		return !me.Slow(m)
 	}
 	return me.Ranker.Rank(m, ranking.ForCount) == ranking.Healthy
 }
 
 // watchStragglers waits in the background for the remaining replies, and marks the members that stay silent as overdue.
-func (c Call[In, Out]) watchStragglers(me *Self, stragglers []ring.Member, replies <-chan reply[Out]) {
-	if c.NeedsStragglers || len(stragglers) == 0 {
+func (b Broadcaster[In, Out]) watchStragglers(me *Self, stragglers []ring.Member, replies <-chan reply[Out]) {
+	if b.NeedsStragglers || len(stragglers) == 0 {
 		return
 	}
 	me.Background.Go(func() {
@@ -172,8 +147,8 @@ func withoutMember(members []ring.Member, storage uint64) []ring.Member {
 	return slices.DeleteFunc(members, func(m ring.Member) bool { return m.Storage == storage })
 }
 
-func (c Call[In, Out]) patience() time.Duration {
-	if c.NeedsStragglers {
+func (b Broadcaster[In, Out]) patience() time.Duration {
+	if b.NeedsStragglers {
 		return timelimit.Of(stragglerPatience)
 	}
 	return stragglerPatience
@@ -207,18 +182,20 @@ func EveryQuorumOf(s *topology.State, write bool, covers func(storage uint64, pa
 
 // AskAll asks all other nodes that are up in parallel. It returns their answers by name, the
 // nodes that rejected the question, and the error of an unreachable node.
-func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answers map[string]T, rejected []string, err error) {
+func AskAll[In, Out any](
+	ctx context.Context, me *Self, question peer.Question[In, Out], in In,
+) (answers map[string]Out, rejected []string, err error) {
 	opts := ask.Options[membership.Node]{
 		Timeout: timelimit.Of(askTimeout),
 		Filter:  func(seen membership.Node) bool { return seen.Name != me.Name && seen.Status != membership.Down },
 	}
 	type outcome struct {
-		answer   T
+		answer   Out
 		rejected bool
 	}
 	replies := ask.All(ctx, me.Pool.View().Nodes(), opts, func(ctx context.Context, seen membership.Node) (outcome, error) {
-		var answer T
-		switch failed := me.Peers.Ask(ctx, seen.Name, question, in, &answer); {
+		answer, failed := question.AskNode(ctx, me.Peers, seen.Name, in)
+		switch {
 		case failed == nil:
 			return outcome{answer: answer}, nil
 		case ctx.Err() != nil, errors.Is(failed, peer.ErrUnavailable), errors.Is(failed, peer.ErrForeign), errors.Is(failed, peer.ErrOverloaded):
@@ -227,7 +204,7 @@ func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answ
 			return outcome{rejected: true}, nil
 		}
 	})
-	answers = map[string]T{}
+	answers = map[string]Out{}
 	for _, r := range replies {
 		switch {
 		case r.Err != nil:

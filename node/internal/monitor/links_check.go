@@ -2,9 +2,7 @@ package monitor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -18,8 +16,9 @@ import (
 
 // This file is both ends of one check.
 
+const question peer.Question[request, reply] = "link"
+
 const (
-	question = "link"
 	// largeMessage fills a packet on an ordinary link, and jumboMessage on one with jumbo frames.
 	largeMessage = 1600
 	jumboMessage = 10 << 10
@@ -61,19 +60,15 @@ type result struct {
 }
 
 // Register makes a server, which listens at addr, answer the checks of other nodes.
-func (c *LinkChecker) Register(server *peer.Server, addr net.Addr) {
+func (c *LinkChecker) Register(answers peer.Answers, addr net.Addr) {
 	bound, _ := netip.ParseAddrPort(addr.String()) // a simulated address is not loopback
 	c.mu.Lock()
 	c.loopback = bound.Addr().IsLoopback()
 	c.mu.Unlock()
-	server.Answer(question, c.answer)
+	question.Register(answers, c.answer)
 }
 
-func (c *LinkChecker) answer(_ context.Context, raw json.RawMessage) (any, error) {
-	var in request
-	if err := json.Unmarshal(raw, &in); err != nil {
-		return nil, fmt.Errorf("decode a link check: %w", err)
-	}
+func (c *LinkChecker) answer(_ context.Context, in request) (reply, error) {
 	out := reply{Padding: strings.Repeat("x", min(max(in.Reply, 0), jumboMessage))}
 	view := c.cfg.Pool.View()
 	c.mu.Lock()
@@ -147,11 +142,10 @@ func (c *LinkChecker) newSession(target *membership.Node) *session {
 	return s
 }
 
-func (s *session) ask(ctx context.Context, timeout time.Duration, in request) (out reply, err error) {
+func (s *session) ask(ctx context.Context, timeout time.Duration, in request) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = s.client.Ask(ctx, question, in, &out)
-	return out, err
+	return question.Ask(ctx, s.client, in)
 }
 
 // loses reports whether a large exchange times out while a small one right after it is prompt.

@@ -2,14 +2,14 @@ package monitor
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 
 	"github.com/thunderdb/thunderdb/node/internal/copying"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // answerSizes answers [copying.SizesQuestion]. It leaves out the partitions that this node is still receiving.
-func (m *Monitor) answerSizes(ctx context.Context, _ json.RawMessage) (any, error) {
+func (m *Monitor) answerSizes(ctx context.Context, _ peer.Null) (copying.Sizes, error) {
 	if err := m.Stall.Stalled(); err != nil {
 		return nil, err
 	}

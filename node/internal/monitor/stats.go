@@ -7,7 +7,6 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -34,9 +33,10 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
+const statsQuestion peer.Question[struct{}, health.Stats] = "stats"
+
 const (
-	statsQuestion = "stats"
-	statsTimeout  = time.Second
+	statsTimeout = time.Second
 	// statsAge is how long reports are cached. Status guarantees that they are at most 2 s old.
 	statsAge = time.Second
 )
@@ -189,9 +189,9 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 }
 
 // Register makes a server answer with Own, and with the sizes of the partitions.
-func (m *Monitor) Register(server *peer.Server) {
-	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) { return m.Own(), nil })
-	server.Answer(copying.SizesQuestion, m.answerSizes)
+func (m *Monitor) Register(answers peer.Answers) {
+	statsQuestion.Register(answers, func(context.Context, struct{}) (health.Stats, error) { return m.Own(), nil })
+	copying.SizesQuestion.Register(answers, m.answerSizes)
 }
 
 // All returns the reports of the nodes that answer in time, by name. The caller must not modify them.
@@ -212,7 +212,7 @@ func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
 	go func() { own <- m.Own() }()
 	clocks := make(chan map[string]*health.ClockOffset, 1)
 	go func() { clocks <- m.measureClocks(ctx) }()
-	all, _, _ := member.AskAll[health.Stats](ctx, m.Self, statsQuestion, struct{}{})
+	all, _, _ := member.AskAll(ctx, m.Self, statsQuestion, struct{}{})
 	select {
 	case all[m.Self.Name] = <-own:
 	case <-ctx.Done():

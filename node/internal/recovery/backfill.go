@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -27,23 +28,20 @@ import (
 // Merging under new identities cannot replace a backfill, because it needs a survivor that has every key.
 
 // skipQuestion takes the names of the members that a backfill need not wait for. A node's own name ends its backfill.
-const skipQuestion = "skip-sources"
+const skipQuestion peer.Question[[]string, struct{}] = "skip-sources"
 
-func (r *Manager) skipCall() member.Call[[]string, struct{}] {
-	serve := func(_ context.Context, names []string) (struct{}, error) {
-		if time.Since(r.Self.Started) > quarantineDelay { // Before that, they may only be restarting like this node.
-			r.skipped.Store(&names)
-		}
-		return struct{}{}, nil
+func (r *Manager) answerSkip(_ context.Context, names []string) (struct{}, error) {
+	if time.Since(r.Self.Started) > quarantineDelay { // Before that, they may only be restarting like this node.
+		r.skipped.Store(&names)
 	}
-	return member.Call[[]string, struct{}]{Question: skipQuestion, Serve: serve}
+	return struct{}{}, nil
 }
 
 // skipSources lets all backfills continue without some members. s may be nil.
 func (r *Manager) skipSources(ctx context.Context, s *topology.State, reports map[string]recoverReport, names []string) {
 	for _, m := range member.Active(s) {
 		if reports[m.Name].Backfilling {
-			_, _ = r.skipCall().Ask(ctx, r.Self, &m, names) // The next step of the recovery asks again.
+			_, _ = member.Ask(ctx, r.Self, &m, skipQuestion, r.answerSkip, names) // The next step of the recovery asks again.
 		}
 	}
 }

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// drainQuestion returns a drainAnswer once the operations that the node was coordinating have ended.
-	drainQuestion = "drain"
+	// drainQuestion returns once the operations that the node was coordinating have ended.
+	drainQuestion peer.Question[struct{}, drainAnswer] = "drain"
 	// repairedQuestion tells a node that the sender's partitions can be compared again.
-	repairedQuestion = "repaired"
+	repairedQuestion peer.Question[struct{}, struct{}] = "repaired"
 	// drainTimeout is longer than an operation may take.
 	drainTimeout = 30 * time.Second
 )
@@ -31,24 +31,20 @@ type drainAnswer struct {
 	Closed []int `json:"closed,omitempty"`
 }
 
-func (h *Healer) drainCall() member.Call[struct{}, drainAnswer] {
-	serve := func(ctx context.Context, _ struct{}) (drainAnswer, error) {
-		if err := h.Self.Keeper.AwaitRequests(ctx); err != nil {
-			return drainAnswer{}, fmt.Errorf("%w: %w", peer.ErrUnavailable, err)
-		}
-		return drainAnswer{Closed: h.gate().Closed()}, nil
+func (h *Healer) answerDrain(ctx context.Context, _ struct{}) (drainAnswer, error) {
+	if err := h.Self.Keeper.AwaitRequests(ctx); err != nil {
+		return drainAnswer{}, fmt.Errorf("%w: %w", peer.ErrUnavailable, err)
 	}
-	return member.Call[struct{}, drainAnswer]{Question: drainQuestion, Serve: serve}
+	return drainAnswer{Closed: h.gate().Closed()}, nil
 }
 
 // Register makes a server answer the healers of other nodes. Every node does, whatever its store.
-func (h *Healer) Register(server *peer.Server) {
-	h.drainCall().Register(server)
-	wake := func(context.Context, struct{}) (struct{}, error) {
+func (h *Healer) Register(answers peer.Answers) {
+	drainQuestion.Register(answers, h.answerDrain)
+	repairedQuestion.Register(answers, func(context.Context, struct{}) (struct{}, error) {
 		h.Upkeep.Wake()
 		return struct{}{}, nil
-	}
-	member.Call[struct{}, struct{}]{Question: repairedQuestion, Serve: wake}.Register(server)
+	})
 }
 
 // otherReplicas returns the other members that hold any of the partitions under a live ring, each once.
@@ -68,10 +64,9 @@ func (h *Healer) otherReplicas(s *topology.State, partitions []int) (members []*
 func (a *attempt) drain(ctx context.Context, partitions []int) error {
 	a.noteAbsent(a.s, partitions)
 	members := append([]*ring.Member{a.s.Member(a.Self.ID)}, a.otherReplicas(a.s, partitions)...)
-	call := a.drainCall()
 	opts := ask.Options[*ring.Member]{Timeout: timelimit.Of(drainTimeout)}
 	replies := ask.All(ctx, members, opts, func(ctx context.Context, m *ring.Member) (drainAnswer, error) {
-		return call.Ask(ctx, a.Self, m, struct{}{})
+		return member.Ask(ctx, a.Self, m, drainQuestion, a.answerDrain, struct{}{})
 	})
 	a.answers = map[uint64]drainAnswer{}
 	var errs, removedErrs []error
@@ -91,7 +86,7 @@ func (a *attempt) drain(ctx context.Context, partitions []int) error {
 // announceRepair makes all nodes repeat the round of anti-entropy that the damage may have failed.
 func (h *Healer) announceRepair(ctx context.Context) {
 	h.Upkeep.Wake()
-	_, _, _ = member.AskAll[struct{}](ctx, h.Self, repairedQuestion, struct{}{}) // Their next round is due within a minute.
+	_, _, _ = member.AskAll(ctx, h.Self, repairedQuestion, struct{}{}) // Their next round is due within a minute.
 }
 
 func firstLine(err error) string {

@@ -48,7 +48,7 @@ func TestDrainWaitsForARequestInProgress(t *testing.T) {
 		request := h.Self.Keeper.Acquire()
 		drained := make(chan error, 1)
 		go func() {
-			_, err := h.drainCall().Serve(t.Context(), struct{}{})
+			_, err := h.answerDrain(t.Context(), struct{}{})
 			drained <- err
 		}()
 		synctest.Wait()

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -17,18 +18,15 @@ import (
 // other partitions are not touched; see Healer.Accept.
 
 // acceptQuestion takes the partitions for Accept.
-const acceptQuestion = "accept-damage"
+const acceptQuestion peer.Question[[]int, struct{}] = "accept-damage"
 
 // repairPatience is how long a recovery waits for a repair that makes no progress.
 const repairPatience = time.Minute
 
-func (r *Manager) acceptCall() member.Call[[]int, struct{}] {
-	serve := func(_ context.Context, partitions []int) (struct{}, error) {
-		r.Self.Logger.Warn("recovering: continuing with what is left of damaged partitions", "partitions", len(partitions))
-		r.Healer.Accept(partitions)
-		return struct{}{}, nil
-	}
-	return member.Call[[]int, struct{}]{Question: acceptQuestion, Serve: serve}
+func (r *Manager) answerAccept(_ context.Context, partitions []int) (struct{}, error) {
+	r.Self.Logger.Warn("recovering: continuing with what is left of damaged partitions", "partitions", len(partitions))
+	r.Healer.Accept(partitions)
+	return struct{}{}, nil
 }
 
 // irreparable returns the damaged partitions that cannot be repaired as things are, by the storage ID of their
@@ -92,7 +90,7 @@ func (r *Manager) acceptAll(ctx context.Context, s *topology.State, partitions m
 	var errs []error
 	for _, m := range member.Active(s) {
 		if own := partitions[m.Storage]; len(own) > 0 {
-			_, err := r.acceptCall().Ask(ctx, r.Self, &m, own)
+			_, err := member.Ask(ctx, r.Self, &m, acceptQuestion, r.answerAccept, own)
 			errs = append(errs, err)
 		}
 	}

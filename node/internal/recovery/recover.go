@@ -25,8 +25,7 @@ import (
 //     Former identities are force-removed if no vote can replace them. This is preferred if a
 //     surviving member replicates every key, because that member then serves all reads meanwhile.
 
-// recoverQuestion takes a recoverOrder and returns a recoverReport.
-const recoverQuestion = "recover"
+const recoverQuestion peer.Question[recoverOrder, recoverReport] = "recover"
 
 type recoverOrder string
 
@@ -209,18 +208,17 @@ func upStorages(view *membership.View) (storages []uint64) {
 
 // orderAll sends an order to every node that is up, including this one.
 func (r *Manager) orderAll(ctx context.Context, order recoverOrder) (map[string]recoverReport, error) {
-	reports, _, err := member.AskAll[recoverReport](ctx, r.Self, recoverQuestion, order)
+	reports, _, err := member.AskAll(ctx, r.Self, recoverQuestion, order)
 	reports[r.Self.Name] = r.obey(order)
 	return reports, err
 }
 
 // Register makes a server answer the orders of other nodes.
-func (r *Manager) Register(server *peer.Server) {
-	serve := func(_ context.Context, order recoverOrder) (recoverReport, error) { return r.obey(order), nil }
-	member.Call[recoverOrder, recoverReport]{Question: recoverQuestion, Serve: serve}.Register(server)
-	r.acceptCall().Register(server)
-	r.skipCall().Register(server)
-	startCall().Register(server)
+func (r *Manager) Register(answers peer.Answers) {
+	recoverQuestion.Register(answers, func(_ context.Context, order recoverOrder) (recoverReport, error) { return r.obey(order), nil })
+	acceptQuestion.Register(answers, r.answerAccept)
+	skipQuestion.Register(answers, r.answerSkip)
+	PurgesQuestion.Register(answers, answerStart)
 }
 
 // obey carries out an order, and reports this node's state before it.

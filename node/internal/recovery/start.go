@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // A restarted member calls the others before it serves. Any call exchanges the witnesses' notes, so an old copy on
@@ -16,8 +17,8 @@ import (
 // A majority of old copies of one age looks like a cluster that restarts with a member down, and that must serve. So the
 // waits for the remaining members are limited.
 
-// PurgesQuestion is that call. Its request and its answer are empty. Release 0.14.0 asks under this name.
-const PurgesQuestion = "purges"
+// PurgesQuestion is that call. Release 0.14.0 asks under this name.
+const PurgesQuestion peer.Question[struct{}, struct{}] = "purges"
 
 const (
 	// startCheckTimeout is how long a starting node waits for members that gossip takes to be up.
@@ -26,11 +27,8 @@ const (
 	coldStartWait = 5 * time.Second
 )
 
-// startCall answers a member that is starting. Package peer has exchanged the notes by then.
-func startCall() member.Call[struct{}, struct{}] {
-	serve := func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil }
-	return member.Call[struct{}, struct{}]{Question: PurgesQuestion, Serve: serve}
-}
+// answerStart answers a member that is starting. Package peer has exchanged the notes by then.
+func answerStart(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil }
 
 // checkStart returns ErrSetBack if a member knows that the store is an old copy.
 func (r *Manager) checkStart(ctx context.Context) error {
@@ -51,7 +49,7 @@ func (r *Manager) checkStart(ctx context.Context) error {
 func (r *Manager) callMembers(ctx context.Context) (incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
-	answers, _, _ := member.AskAll[struct{}](ctx, r.Self, PurgesQuestion, struct{}{})
+	answers, _, _ := member.AskAll(ctx, r.Self, PurgesQuestion, struct{}{})
 	for _, m := range member.Active(r.Self.Keeper.State()) {
 		_, answered := answers[m.Name]
 		if !answered && m.Name != r.Self.Name {

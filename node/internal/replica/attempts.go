@@ -1,13 +1,13 @@
 package replica
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
-
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
+
+// AttemptsQuestion returns the result of [Replica.SearchLog].
+const AttemptsQuestion peer.Question[attempt.Query, attempt.Report] = "attempts"
 
 // SearchLog returns the recent writes of the queried keys, or an empty report if the store is stalled. It waits
 // for writes in progress, because the store may have applied one of them before a write that is already logged.
@@ -18,14 +18,6 @@ func (r *Replica) SearchLog(q attempt.Query) (report attempt.Report) {
 		report.Flushes = flushes[:]
 	}
 	return report
-}
-
-func (r *Replica) answerAttempts(_ context.Context, raw json.RawMessage) (any, error) {
-	var q attempt.Query
-	if err := json.Unmarshal(raw, &q); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", attempt.Question, err)
-	}
-	return r.SearchLog(q), nil
 }
 
 // traces serves kv.Trace operations, which look up a key and version in the log of recent writes.

@@ -2,9 +2,7 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -14,7 +12,6 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
-	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -224,9 +221,7 @@ func (s *side) Discard(ctx context.Context, refs []kv.Ref) error {
 	return nil
 }
 
-// digestQuestion names the control call that fetches digests. It takes a digestRequest and returns a
-// digestAnswer.
-const digestQuestion = "digests"
+const digestQuestion peer.Question[digestRequest, digestAnswer] = "digests"
 
 type digestRequest struct {
 	Ring       uint64 `json:"ring"`
@@ -246,25 +241,25 @@ type digestAnswer struct {
 	Recent bool `json:"recent,omitempty"`
 }
 
-// Answers returns the replica's handlers for control calls, by name; see [peer.Server.Answer].
-func (r *Replica) Answers() map[string]peer.AnswerFunc {
-	return map[string]peer.AnswerFunc{
-		floorsQuestion: r.answerFloors, markQuestion: r.answerMark,
-		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
-		recentQuestion:      r.answerRecent,
-		census.SlotQuestion: r.answerSlotCount,
-		FloorQuestion:       func(context.Context, json.RawMessage) (any, error) { return r.PromiseFloor(), nil },
-	}
+// Register makes a server answer the control calls for this replica.
+func (r *Replica) Register(answers peer.Answers) {
+	floorsQuestion.Register(answers, r.answerFloors)
+	markQuestion.Register(answers, r.answerMark)
+	digestQuestion.Register(answers, r.answerDigests)
+	thresholdQuestion.Register(answers, r.answerThreshold)
+	recentQuestion.Register(answers, r.answerRecent)
+	SlotQuestion.Register(answers, r.CountSlots)
+	AttemptsQuestion.Register(answers, func(_ context.Context, q attempt.Query) (attempt.Report, error) { return r.SearchLog(q), nil })
+	FloorQuestion.Register(answers, func(context.Context, peer.Null) (uint64, error) { return r.PromiseFloor(), nil })
 }
 
-func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, error) {
-	var in digestRequest
-	if err := r.decode(digestQuestion, raw, &in, &in.Partitions); err != nil {
-		return nil, err
+func (r *Replica) answerDigests(ctx context.Context, in digestRequest) (digestAnswer, error) {
+	if err := r.checkPartitions(in.Partitions); err != nil {
+		return digestAnswer{}, err
 	}
 	s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare, bystander)
 	if err != nil {
-		return nil, err
+		return digestAnswer{}, err
 	}
 	defer s.Release()
 	out := digestAnswer{Flushed: r.FlushTimes(), Recent: r.recent != nil}
@@ -282,14 +277,12 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 	return out, err
 }
 
-// decode unmarshals a control call's request into in, and validates the partition numbers. partitions must
-// point to a field of in.
-func (r *Replica) decode(question string, raw json.RawMessage, in any, partitions *[]int) error {
-	if err := json.Unmarshal(raw, in); err != nil {
-		return fmt.Errorf("read %s: %w", question, err)
-	}
-	if slices.ContainsFunc(*partitions, func(p int) bool { return p < 0 || p >= r.partitions }) {
-		return fmt.Errorf("read %s: no such partition", question)
+var errNoPartition = errors.New("no such partition")
+
+// checkPartitions validates the partition numbers in another node's request.
+func (r *Replica) checkPartitions(partitions []int) error {
+	if slices.ContainsFunc(partitions, func(p int) bool { return p < 0 || p >= r.partitions }) {
+		return errNoPartition
 	}
 	return nil
 }

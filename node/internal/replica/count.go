@@ -3,19 +3,15 @@ package replica
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/census"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
-
-// CountQuestion names the control call that counts keys. It takes a CountRequest and returns a CountAnswer.
-const CountQuestion = "count"
 
 // CountRequest asks a replica to count its keys. Ring and Read are the sender's ring versions; see peer.Call.
 type CountRequest struct {
@@ -78,24 +74,23 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	return out, err
 }
 
-// answerSlotCount returns the census.SlotCounts of a range of hash slots in this node's store.
-func (r *Replica) answerSlotCount(ctx context.Context, raw json.RawMessage) (any, error) {
-	var req census.SlotRequest
-	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", census.SlotQuestion, err)
-	}
+// SlotQuestion returns the result of [Replica.CountSlots].
+const SlotQuestion peer.Question[census.SlotRequest, census.SlotCounts] = "count-slots"
+
+// CountSlots counts the keys of a range of hash slots in this node's store.
+func (r *Replica) CountSlots(ctx context.Context, req census.SlotRequest) (census.SlotCounts, error) {
 	if r.census == nil {
-		return nil, kv.ErrNoScan
+		return census.SlotCounts{}, kv.ErrNoScan
 	}
 	s, err := r.beginScan(ctx, req.Ring, req.Read, 0, voter)
 	if err != nil {
-		return nil, err
+		return census.SlotCounts{}, err
 	}
 	defer s.Release()
 	flushed := r.FlushTimes()[0]
 	counts, err := r.census.CountSlots(ctx, req.Slots, r.clock.Now())
 	if len(r.gate.Closed()) > 0 {
-		return nil, damage.Errorf("%s cannot count its damaged partitions", r.name)
+		return census.SlotCounts{}, damage.Errorf("%s cannot count its damaged partitions", r.name)
 	}
 	counts.Flushed = flushed
 	return counts, err

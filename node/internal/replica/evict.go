@@ -2,12 +2,12 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // This file is a replica's part in eviction; package evict has the rules.
@@ -125,9 +125,8 @@ func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
 	return err
 }
 
-// floorsQuestion names the control call that fetches eviction floors. It takes a list of partitions and returns
-// a FloorReport.
-const floorsQuestion = "floors"
+// floorsQuestion fetches the eviction floors of some partitions.
+const floorsQuestion peer.Question[[]int, FloorReport] = "floors"
 
 // FloorReport is a replica's eviction floors, for the partitions that have any.
 type FloorReport struct {
@@ -135,9 +134,8 @@ type FloorReport struct {
 	Floors map[int]evict.Floors `json:"floors"`
 }
 
-func (r *Replica) answerFloors(_ context.Context, raw json.RawMessage) (any, error) {
-	var partitions []int
-	if err := r.decode(floorsQuestion, raw, &partitions, &partitions); err != nil || r.cache == nil {
+func (r *Replica) answerFloors(_ context.Context, partitions []int) (FloorReport, error) {
+	if err := r.checkPartitions(partitions); err != nil || r.cache == nil {
 		return FloorReport{}, err
 	}
 	report := FloorReport{Scope: r.cache.Scope(), Floors: map[int]evict.Floors{}}
@@ -150,10 +148,6 @@ func (r *Replica) answerFloors(_ context.Context, raw json.RawMessage) (any, err
 }
 
 // Floors returns the replica's eviction floors. Its node must have an eviction policy.
-func (r *Remote) Floors(ctx context.Context, partitions []int) (report FloorReport, err error) {
-	client, err := r.peers.To(r.member)
-	if err == nil {
-		err = client.Ask(ctx, floorsQuestion, partitions, &report)
-	}
-	return report, err
+func (r *Remote) Floors(ctx context.Context, partitions []int) (FloorReport, error) {
+	return floorsQuestion.AskMember(ctx, r.peers, r.member, partitions)
 }

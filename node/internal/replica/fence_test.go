@@ -12,11 +12,31 @@ import (
 )
 
 // ask sends a control call to the replica, and discards the answer.
-func (f *fixture) ask(question string, request any) error {
+func ask[In, Out any](f *fixture, question peer.Question[In, Out], request In) error {
 	raw, err := json.Marshal(request)
 	must(f.t, err)
-	_, err = f.Answers()[question](f.t.Context(), raw)
+	answers := peer.Answers{}
+	f.Register(answers)
+	_, err = answers[string(question)](f.t.Context(), raw)
 	return err
+}
+
+func TestControlCallsRejectUnknownPartitions(t *testing.T) {
+	t.Parallel()
+	withReplica(t, func(t *testing.T, f *fixture) {
+		for _, partitions := range [][]int{{-1}, {0, f.partitions}} {
+			for name, err := range map[string]error{
+				"digests":   ask(f, digestQuestion, digestRequest{Ring: oldRing, Read: oldRing, Partitions: partitions}),
+				"floors":    ask(f, floorsQuestion, partitions),
+				"mark":      ask(f, markQuestion, markRequest{Ring: oldRing, Time: 1, Partitions: partitions}),
+				"threshold": ask(f, thresholdQuestion, thresholdRequest{Ring: oldRing, Time: 1, Partitions: partitions}),
+			} {
+				if !errors.Is(err, errNoPartition) {
+					t.Errorf("%s of partitions %v: got %v, want %v", name, partitions, err, errNoPartition)
+				}
+			}
+		}
+	})
 }
 
 func TestFencedReplicaServesOnlyCallersThatKnowTheNewRing(t *testing.T) {
@@ -44,19 +64,19 @@ func TestFencedReplicaServesOnlyCallersThatKnowTheNewRing(t *testing.T) {
 			return err
 		},
 		"count slots": func(f *fixture, known uint64) error {
-			return f.ask(census.SlotQuestion, census.SlotRequest{Ring: known, Read: oldRing})
+			return ask(f, SlotQuestion, census.SlotRequest{Ring: known, Read: oldRing})
 		},
 		"digests": func(f *fixture, known uint64) error {
-			return f.ask(digestQuestion, digestRequest{Ring: known, Read: oldRing, Partitions: partitions})
+			return ask(f, digestQuestion, digestRequest{Ring: known, Read: oldRing, Partitions: partitions})
 		},
 		"raise threshold": func(f *fixture, known uint64) error {
-			return f.ask(thresholdQuestion, thresholdRequest{Ring: known, Time: next, Partitions: partitions})
+			return ask(f, thresholdQuestion, thresholdRequest{Ring: known, Time: next, Partitions: partitions})
 		},
 		"save mark": func(f *fixture, known uint64) error {
-			return f.ask(markQuestion, markRequest{Ring: known, Time: threshold, Partitions: partitions})
+			return ask(f, markQuestion, markRequest{Ring: known, Time: threshold, Partitions: partitions})
 		},
 		"activate mark": func(f *fixture, known uint64) error {
-			return f.ask(markQuestion, markRequest{Ring: known, Time: threshold, Partitions: partitions, Activate: true})
+			return ask(f, markQuestion, markRequest{Ring: known, Time: threshold, Partitions: partitions, Activate: true})
 		},
 		"prepare flush": func(f *fixture, known uint64) error {
 			_, err := f.PrepareFlush(f.t.Context(), FlushRequest{ID: 1, Ring: known})
@@ -90,7 +110,7 @@ func TestServingASyncRaisesADurableFence(t *testing.T) {
 	t.Parallel()
 	withReplica(t, func(t *testing.T, f *fixture) {
 		must(t, f.write(oldRing, kv.Apply, at(10)).Err)
-		must(t, f.ask(digestQuestion, digestRequest{Ring: newRing, Read: oldRing, Compare: newRing, Partitions: []int{0}}))
+		must(t, ask(f, digestQuestion, digestRequest{Ring: newRing, Read: oldRing, Compare: newRing, Partitions: []int{0}}))
 		f.restart()
 		if err := f.write(oldRing, kv.Apply, at(20)).Err; !errors.Is(err, peer.ErrStale) {
 			t.Errorf("a write that the sync has missed: got %v, want %v", err, peer.ErrStale)

@@ -157,15 +157,15 @@ func (s *cachingStore) GetCachedVersion(key []byte) (kv.Entry, bool) {
 	return e, found
 }
 
-// noPeers is the topology.Pool, topology.Asker and topology.Data of a node that reaches no other.
+// noPeers is the topology.Pool, peer.Carrier and topology.Data of a node that reaches no other.
 type noPeers struct{}
 
-func (noPeers) View() *membership.View                              { return membership.NewView(nil) }
-func (noPeers) Watch() (<-chan struct{}, func())                    { return nil, func() {} }
-func (noPeers) Update(func(*membership.NodeMeta)) error             { return nil }
-func (noPeers) Joined() bool                                        { return true }
-func (noPeers) Keep([]string)                                       {}
-func (noPeers) Ask(context.Context, string, string, any, any) error { return peer.ErrUnavailable }
+func (noPeers) View() *membership.View                                { return membership.NewView(nil) }
+func (noPeers) Watch() (<-chan struct{}, func())                      { return nil, func() {} }
+func (noPeers) Update(func(*membership.NodeMeta)) error               { return nil }
+func (noPeers) Joined() bool                                          { return true }
+func (noPeers) Keep([]string)                                         {}
+func (noPeers) Carry(context.Context, string, string, any, any) error { return peer.ErrUnavailable }
 
 func (noPeers) Empty(context.Context, []int) error                     { return nil }
 func (noPeers) Compare(context.Context, uint64, []topology.Task) error { return peer.ErrUnavailable }

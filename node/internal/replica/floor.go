@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -79,5 +80,5 @@ func (r *Replica) floorOf(key []byte) uint64 {
 	return r.floor.of[kv.Partition(key, r.partitions)].Load()
 }
 
-// FloorQuestion is the name of the control call that returns [Replica.PromiseFloor].
-const FloorQuestion = "promisefloor"
+// FloorQuestion returns the result of [Replica.PromiseFloor].
+const FloorQuestion peer.Question[peer.Null, uint64] = "promisefloor"

@@ -209,10 +209,10 @@ func (r *Replica) adoptFlushes(ctx context.Context, times FlushTimes) (purged <-
 	return f.purged, nil
 }
 
-// The names of the control calls for flushing a database. Both take a FlushRequest and return a FlushAnswer.
+// These are the two phases of flushing a database.
 const (
-	PrepareFlushQuestion = "prepareflush"
-	FlushQuestion        = "flush"
+	PrepareFlushQuestion peer.Question[FlushRequest, FlushAnswer] = "prepareflush"
+	FlushQuestion        peer.Question[FlushRequest, FlushAnswer] = "flush"
 )
 
 // FlushRequest is the request for either phase of a flush. Passing the zero value to [Replica.Flush] only fetches
@@ -266,8 +266,8 @@ func (r *Replica) FetchFlushes(ctx context.Context, peers *peer.Directory, m *ri
 	if err != nil {
 		return err
 	}
-	var answer FlushAnswer
-	if err := other.Ask(ctx, FlushQuestion, FlushRequest{}, &answer); err != nil {
+	answer, err := FlushQuestion.Ask(ctx, other, FlushRequest{})
+	if err != nil {
 		return fmt.Errorf("fetch the flush times of %s: %w", m.Name, err)
 	}
 	return r.TakeFlushes(ctx, answer.Times)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -159,8 +158,8 @@ func (r *Replica) maybeLate(ops []kv.Op) bool {
 	return false
 }
 
-// thresholdQuestion names the control call that raises GC thresholds. It takes a thresholdRequest.
-const thresholdQuestion = "horizon"
+// thresholdQuestion raises GC thresholds.
+const thresholdQuestion peer.Question[thresholdRequest, struct{}] = "horizon"
 
 type thresholdRequest struct {
 	Ring       uint64 `json:"ring"`
@@ -168,13 +167,12 @@ type thresholdRequest struct {
 	Partitions []int  `json:"partitions"`
 }
 
-func (r *Replica) answerThreshold(ctx context.Context, raw json.RawMessage) (any, error) {
-	var in thresholdRequest
-	if err := r.decode(thresholdQuestion, raw, &in, &in.Partitions); err != nil {
-		return nil, err
+func (r *Replica) answerThreshold(ctx context.Context, in thresholdRequest) (struct{}, error) {
+	if err := r.checkPartitions(in.Partitions); err != nil {
+		return struct{}{}, err
 	}
 	if err := r.AwaitRing(ctx, in.Ring, 0); err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	return struct{}{}, r.RaiseThresholds(ctx, in.Ring, in.Time, in.Partitions)
 }

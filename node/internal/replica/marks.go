@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // A mark is a Version.Time below which a replica's partition is complete: the replica holds every
@@ -20,11 +20,7 @@ import (
 // A mark is saved first, and activated once the other replicas in the GC pass have saved it too. That keeps a
 // replica from declaring the entries of an equally complete one obsolete. A restart activates saved marks.
 
-const (
-	marksName = "marks" // metadata key; the value is empty or has one varint per partition
-	// markQuestion names the control call that saves or activates marks. It takes a markRequest.
-	markQuestion = "mark"
-)
+const marksName = "marks" // metadata key; the value is empty or has one varint per partition
 
 type partitionMark struct {
 	saved, active atomic.Uint64
@@ -165,6 +161,9 @@ func (r *Replica) ActivateMarks(ring uint64, to map[int]uint64) error {
 	return nil
 }
 
+// markQuestion saves or activates marks.
+const markQuestion peer.Question[markRequest, struct{}] = "mark"
+
 type markRequest struct {
 	Ring       uint64 `json:"ring"`
 	Time       uint64 `json:"time,string"`
@@ -172,13 +171,12 @@ type markRequest struct {
 	Activate   bool   `json:"activate,omitempty"`
 }
 
-func (r *Replica) answerMark(ctx context.Context, raw json.RawMessage) (any, error) {
-	var in markRequest
-	if err := r.decode(markQuestion, raw, &in, &in.Partitions); err != nil {
-		return nil, err
+func (r *Replica) answerMark(ctx context.Context, in markRequest) (struct{}, error) {
+	if err := r.checkPartitions(in.Partitions); err != nil {
+		return struct{}{}, err
 	}
 	if err := r.AwaitRing(ctx, in.Ring, 0); err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	return struct{}{}, r.mark(ctx, in)
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -114,11 +113,9 @@ func TestOtherReplicasSeeOnlyTheActiveMark(t *testing.T) {
 	t.Parallel()
 	withMark(t, func(t *testing.T, f *fixture) {
 		must(t, f.saveMark(20))
-		request, err := json.Marshal(digestRequest{Ring: newRing, Read: oldRing, Partitions: []int{0}})
+		answer, err := f.answerDigests(t.Context(), digestRequest{Ring: newRing, Read: oldRing, Partitions: []int{0}})
 		must(t, err)
-		answer, err := f.answerDigests(t.Context(), request)
-		must(t, err)
-		if marks := answer.(digestAnswer).Marks; len(marks) != 1 || marks[0] != 10 {
+		if marks := answer.Marks; len(marks) != 1 || marks[0] != 10 {
 			t.Errorf("the digests come with marks %v, want 10", marks)
 		}
 	})

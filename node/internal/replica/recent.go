@@ -2,18 +2,16 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/recent"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// recentQuestion names the control call that compares recent entries. It takes a recentRequest and returns a
-// recent.Reply. A node announces it in its digestAnswer.
-const recentQuestion = "recent"
+// recentQuestion compares recent entries. A node announces it in its digestAnswer.
+const recentQuestion peer.Question[recentRequest, recent.Reply] = "recent"
 
 type recentRequest struct {
 	Ring    uint64 `json:"ring"`
@@ -47,30 +45,21 @@ func (r *Replica) noteFlushed(e *kv.Entry) bool {
 	return flushed
 }
 
-func (r *Replica) answerRecent(ctx context.Context, raw json.RawMessage) (any, error) {
+func (r *Replica) answerRecent(ctx context.Context, in recentRequest) (recent.Reply, error) {
 	if r.recent == nil {
-		return nil, errors.New("the store has no index of changes")
-	}
-	var in recentRequest
-	if err := json.Unmarshal(raw, &in); err != nil {
-		return nil, fmt.Errorf("read %s: %w", recentQuestion, err)
+		return recent.Reply{}, errors.New("the store has no index of changes")
 	}
 	if in.Turn == nil { // Turn requests read no entries, and must work even if the ring has changed.
 		s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare, bystander)
 		if err != nil {
-			return nil, err
+			return recent.Reply{}, err
 		}
 		defer s.Release()
 	}
 	return r.recent.Answer(ctx, in.Request)
 }
 
-func (r *Remote) askRecent(ctx context.Context, req recent.Request) (reply recent.Reply, err error) {
-	client, err := r.peers.To(r.member)
-	if err != nil {
-		return reply, err
-	}
+func (r *Remote) askRecent(ctx context.Context, req recent.Request) (recent.Reply, error) {
 	in := recentRequest{Ring: r.state.Version(), Read: r.state.Read.Version(), Compare: r.compare, Request: req}
-	err = client.Ask(ctx, recentQuestion, in, &reply)
-	return reply, err
+	return recentQuestion.AskMember(ctx, r.peers, r.member, in)
 }

@@ -60,11 +60,10 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 	if err != nil {
 		return nil, err
 	}
-	var out digestAnswer
-	err = client.Ask(ctx, digestQuestion, digestRequest{
+	out, err := digestQuestion.Ask(ctx, client, digestRequest{
 		Ring: r.state.Version(), Read: r.state.Read.Version(), Compare: r.compare, Partitions: partitions,
 		Thresholds: r.Thresholds != nil,
-	}, &out)
+	})
 	r.recent = recent.Side{Name: r.member.Name}
 	if out.Recent {
 		r.recent.Ask = r.askRecent
@@ -96,20 +95,14 @@ func (r *Remote) UseHeadroom() { r.tag = []byte(attempt.Headroom) }
 
 // Mark asks the replica to save a mark for partitions, or to activate it.
 func (r *Remote) Mark(ctx context.Context, time uint64, partitions []int, activate bool) error {
-	client, err := r.peers.To(r.member)
-	if err != nil {
-		return err
-	}
-	return client.Ask(ctx, markQuestion, markRequest{r.state.Version(), time, partitions, activate}, nil)
+	_, err := markQuestion.AskMember(ctx, r.peers, r.member, markRequest{r.state.Version(), time, partitions, activate})
+	return err
 }
 
 // RaiseThresholds asks the replica to raise its GC thresholds; see [Replica.RaiseThresholds].
 func (r *Remote) RaiseThresholds(ctx context.Context, time uint64, partitions []int) error {
-	client, err := r.peers.To(r.member)
-	if err != nil {
-		return err
-	}
-	return client.Ask(ctx, thresholdQuestion, thresholdRequest{Ring: r.state.Version(), Time: time, Partitions: partitions}, nil)
+	_, err := thresholdQuestion.AskMember(ctx, r.peers, r.member, thresholdRequest{Ring: r.state.Version(), Time: time, Partitions: partitions})
+	return err
 }
 
 // Versions returns the replica's entries for the keys of refs, without values. Each result also carries its

@@ -99,8 +99,9 @@ func runCluster(t *testing.T, name string, up int, test func(t *testing.T, nodes
 				peers := peer.NewDirectory(peer.ClientConfig{Self: identity, Dial: host.Dial}, pool(record.Members[:up]), func() {})
 				n.cfg.Self.ID = m.Storage
 				n.cfg.Self.Peers = peers
-				server := peer.NewServer(peer.ServerConfig{Self: identity}, nil)
-				n.Register(server)
+				answers := peer.Answers{}
+				n.Register(answers)
+				server := peer.NewServer(peer.ServerConfig{Self: identity, Answers: answers}, nil)
 				listener, err := host.Listen(1)
 				must(t, err)
 				running.Go(func() { _ = server.Serve(ctx, listener) })

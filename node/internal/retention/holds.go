@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	question = "retention" // the control call that takes and returns a State
-
 	// watchPrecision is how far the hold of a watch advances before it is saved and sent to the other members.
 	watchPrecision = time.Minute
 	// maxPin keeps an abandoned WATCH from holding tombstones for long.

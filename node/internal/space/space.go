@@ -26,8 +26,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
+const question peer.Question[report, struct{}] = "space"
+
 const (
-	question        = "space"
 	checkEvery      = 250 * time.Millisecond
 	announceEvery   = time.Second
 	announceTimeout = 500 * time.Millisecond
@@ -153,11 +154,11 @@ func (t *Tracker) record(r report) {
 }
 
 // Register makes a server accept the reports of other nodes.
-func (t *Tracker) Register(server *peer.Server) {
-	member.Call[report, struct{}]{Question: question, Serve: func(_ context.Context, r report) (struct{}, error) {
+func (t *Tracker) Register(answers peer.Answers) {
+	question.Register(answers, func(_ context.Context, r report) (struct{}, error) {
 		t.record(r)
 		return struct{}{}, nil
-	}}.Register(server)
+	})
 }
 
 // Run watches the local store until ctx is cancelled.
@@ -201,5 +202,5 @@ func (t *Tracker) measure() report {
 func (t *Tracker) announce(ctx context.Context, r report) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	_, _, _ = member.AskAll[struct{}](ctx, t.cfg.Self, question, r) // reports are repeated, and expire
+	_, _, _ = member.AskAll(ctx, t.cfg.Self, question, r) // reports are repeated, and expire
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // fanout is how many members a node calls with each heartbeat.
@@ -68,22 +69,27 @@ func (s *state) merge(m *message, now time.Time) {
 	s.checkMajority(now)
 }
 
-// Attach connects the Sentinel to those of the other members. It must be called before either n or s runs.
-func (s *Sentinel) Attach(n *node.Node) { s.send = s.question().Register(n).Ask }
+const question peer.Question[message, message] = "sentinel"
 
-func (s *Sentinel) question() node.Question[message, message] {
-	return node.Question[message, message]{Name: "sentinel", Serve: s.serve}
+// Attach connects the Sentinel to those of the other members. It must be called before either n or s runs.
+func (s *Sentinel) Attach(n *node.Node) {
+	question.Register(n.Answers(), s.serve)
+	s.send = askerOf(n).Ask
+}
+
+func askerOf(n *node.Node) node.Asker[message, message] {
+	return node.Asker[message, message]{From: n, Question: question}
 }
 
 // serve answers another member's call.
-func (s *Sentinel) serve(_ context.Context, m *message) (*message, error) {
+func (s *Sentinel) serve(_ context.Context, m message) (message, error) {
 	s.activate()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	s.merge(m, now)
+	s.merge(&m, now)
 	s.update(now)
-	return s.message(now), nil
+	return *s.message(now), nil
 }
 
 // exchange starts calls to some members.
@@ -95,14 +101,14 @@ func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	// Each answer is merged as it arrives, so that a silent member delays no other. A failure shows as silence.
 	call := func(ctx context.Context, m Member) (struct{}, error) {
-		in, err := s.send(ctx, m.Name, out)
+		in, err := s.send(ctx, m.Name, *out)
 		if err != nil {
 			return struct{}{}, err
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.answered = time.Now()
-		s.merge(in, s.answered)
+		s.merge(&in, s.answered)
 		s.update(s.answered)
 		return struct{}{}, nil
 	}

@@ -52,7 +52,7 @@ type Sentinel struct {
 	wake chan struct{} // capacity 1: there may be events
 	news chan struct{} // capacity 1: the others should hear from this node now
 	// send exchanges messages with another member. Attach sets it.
-	send func(ctx context.Context, member string, m *message) (*message, error)
+	send func(ctx context.Context, member string, m message) (message, error)
 
 	mu sync.Mutex // guards what follows
 	state

@@ -66,7 +66,7 @@ func (c *cluster) start(name, addr string) {
 			return locked(c, func() bool { return c.busy != name })
 		},
 	})
-	s.send = func(ctx context.Context, to string, m *message) (*message, error) { return c.call(ctx, name, to, m) }
+	s.send = func(ctx context.Context, to string, m message) (message, error) { return c.call(ctx, name, to, m) }
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx, listener{c, name}) })
@@ -79,7 +79,7 @@ func (c *cluster) start(name, addr string) {
 	c.t.Cleanup(c.stops[name])
 }
 
-func (c *cluster) call(ctx context.Context, from, to string, m *message) (*message, error) {
+func (c *cluster) call(ctx context.Context, from, to string, m message) (message, error) {
 	time.Sleep(time.Millisecond)
 	var target *Sentinel
 	c.set(func() {
@@ -90,20 +90,19 @@ func (c *cluster) call(ctx context.Context, from, to string, m *message) (*messa
 	})
 	if target == nil {
 		<-ctx.Done()
-		return nil, ctx.Err()
+		return message{}, ctx.Err()
 	}
-	answer, err := target.question().Serve(ctx, c.throughJSON(m))
+	answer, err := target.serve(ctx, c.throughJSON(m))
 	if err != nil {
-		return nil, err
+		return message{}, err
 	}
 	return c.throughJSON(answer), nil
 }
 
 // throughJSON returns a message as another node receives it.
-func (c *cluster) throughJSON(m *message) *message {
-	out := new(message)
+func (c *cluster) throughJSON(m message) (out message) {
 	encoded, _ := json.Marshal(m)
-	if err := json.Unmarshal(encoded, out); err != nil {
+	if err := json.Unmarshal(encoded, &out); err != nil {
 		c.t.Error(err)
 	}
 	return out
@@ -358,7 +357,7 @@ func TestHiddenNodesCountButAreNotNamed(t *testing.T) {
 
 func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	if q := NewSentinel(SentinelConfig{}).question(); q.Name != "sentinel" || q.WhileResponsive {
+	if q := askerOf(nil); q.Question != "sentinel" || q.WhileResponsive {
 		t.Errorf("got %+v", q)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // askTimeout limits the wait for other nodes' bookmarks. A scan can continue without them.
@@ -30,8 +31,10 @@ type Bookmarks struct {
 // peers is implemented by node.Asker.
 type peers interface {
 	Members() []string
-	Ask(ctx context.Context, member string, c *Cursor) (*answer, error)
+	Ask(ctx context.Context, member string, c Cursor) (answer, error)
 }
+
+const question peer.Question[Cursor, answer] = "bookmark"
 
 type answer struct {
 	Key []byte `json:"key,omitempty"`
@@ -40,12 +43,13 @@ type answer struct {
 // NewBookmarks returns the bookmarks of a node that does not run yet.
 func NewBookmarks(n *node.Node, cluster Cluster) *Bookmarks {
 	b := &Bookmarks{cluster: cluster}
-	b.peers = node.Question[Cursor, answer]{Name: "bookmark", Serve: b.serve, WhileResponsive: true}.Register(n)
+	question.Register(n.Answers(), b.serve)
+	b.peers = node.Asker[Cursor, answer]{From: n, Question: question, WhileResponsive: true}
 	return b
 }
 
-func (b *Bookmarks) serve(_ context.Context, c *Cursor) (*answer, error) {
-	return &answer{Key: []byte(b.table.get(*c))}, nil
+func (b *Bookmarks) serve(_ context.Context, c Cursor) (answer, error) {
+	return answer{Key: []byte(b.table.get(c))}, nil
 }
 
 // find returns the distinct keys that nodes have for a cursor. It asks the others even if this node has one, because
@@ -65,8 +69,8 @@ func (b *Bookmarks) find(ctx context.Context, c Cursor) []string {
 // ask returns the keys that the selected nodes have for a cursor. A node that does not answer has none.
 func (b *Bookmarks) ask(ctx context.Context, c Cursor, selected func(name string) bool) (keys []string) {
 	options := ask.Options[string]{Timeout: timelimit.Of(askTimeout), Filter: selected}
-	replies := ask.All(ctx, b.peers.Members(), options, func(ctx context.Context, name string) (*answer, error) {
-		return b.peers.Ask(ctx, name, &c)
+	replies := ask.All(ctx, b.peers.Members(), options, func(ctx context.Context, name string) (answer, error) {
+		return b.peers.Ask(ctx, name, c)
 	})
 	for _, r := range replies {
 		if r.Err == nil && len(r.Answer.Key) > 0 {

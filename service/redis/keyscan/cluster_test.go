@@ -131,7 +131,7 @@ func (p testPeers) Members() (names []string) {
 	return names
 }
 
-func (p testPeers) Ask(ctx context.Context, member string, c *Cursor) (*answer, error) {
+func (p testPeers) Ask(ctx context.Context, member string, c Cursor) (answer, error) {
 	i, _ := strconv.Atoi(member)
 	p.c.asked[i].Add(1)
 	return p.c.nodes[i].serve(ctx, c)

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // Kind is a kind of subscription. The values are part of the peer protocol.
@@ -95,7 +96,7 @@ type Local interface {
 // peers reaches the other members; see [node.Asker].
 type peers interface {
 	Members() []string
-	Ask(ctx context.Context, member string, q *Query) (*answer, error)
+	Ask(ctx context.Context, member string, q Query) (answer, error)
 }
 
 const (
@@ -125,26 +126,30 @@ func New() *Roster {
 	}
 }
 
-// Attach connects the roster to those of the other members. It must be called before n runs.
-func (r *Roster) Attach(n *node.Node) { r.peers = r.question().Register(n) }
+const question peer.Question[Query, answer] = "roster"
 
-func (r *Roster) question() node.Question[Query, answer] {
-	return node.Question[Query, answer]{Name: "roster", Serve: r.serve, WhileResponsive: true}
+// Attach connects the roster to those of the other members. It must be called before n runs.
+func (r *Roster) Attach(n *node.Node) {
+	question.Register(n.Answers(), r.serve)
+	r.peers = askerOf(n)
+}
+
+func askerOf(n *node.Node) node.Asker[Query, answer] {
+	return node.Asker[Query, answer]{From: n, Question: question, WhileResponsive: true}
 }
 
 // serve answers another member's query.
-func (r *Roster) serve(_ context.Context, q *Query) (*answer, error) {
+func (r *Roster) serve(_ context.Context, q Query) (answer, error) {
 	if q.Kind >= Kinds || !q.hasArguments() {
-		return nil, fmt.Errorf("invalid query %q about clients", q.Verb)
+		return answer{}, fmt.Errorf("invalid query %q about clients", q.Verb)
 	}
 	if q.Verb == Receivers {
 		r.cache.lend(channelHash(q.Kind, q.Args[0])) // before counting; see Announce
 	}
-	return r.answer(q), nil
+	return r.answer(&q), nil
 }
 
-func (r *Roster) answer(q *Query) *answer {
-	a := new(answer)
+func (r *Roster) answer(q *Query) (a answer) {
 	switch q.Verb {
 	case invalidate:
 		r.cache.invalidate(q.Slots)
@@ -185,11 +190,11 @@ func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string,
 	}
 	// The local answer runs on the caller's goroutine, so that the client's session recovers a panic in it.
 	opts := ask.Options[string]{Inline: func(member string) bool { return member == self }}
-	replies := ask.All(ctx, members, opts, func(ctx context.Context, member string) (*answer, error) {
+	replies := ask.All(ctx, members, opts, func(ctx context.Context, member string) (answer, error) {
 		if member == self {
 			return r.answer(q), nil
 		}
-		return r.peers.Ask(ctx, member, q)
+		return r.peers.Ask(ctx, member, *q)
 	})
 	if ctx.Err() != nil {
 		return nil, errTimeout
@@ -197,7 +202,7 @@ func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string,
 	answers := make([]answer, len(replies))
 	for i, reply := range replies {
 		if reply.Err == nil {
-			answers[i] = *reply.Answer
+			answers[i] = reply.Answer
 		}
 	}
 	return answers, nil

@@ -61,34 +61,35 @@ func (m *member) Members() (names []string) {
 	return names
 }
 
-func (m *member) Ask(ctx context.Context, name string, q *Query) (*answer, error) {
+func (m *member) Ask(ctx context.Context, name string, q Query) (answer, error) {
 	to := m.cluster[name[0]-'a']
 	to.asked.Add(1)
 	if to.down.Load() {
-		return nil, errors.New("down")
+		return answer{}, errors.New("down")
 	}
 	request, _ := json.Marshal(q)
 	a, err := to.serveJSON(ctx, request)
 	if err != nil {
-		return nil, err
+		return answer{}, err
 	}
 	select {
 	case <-time.After(time.Duration(to.delay.Load())):
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return answer{}, ctx.Err()
 	}
 	body, _ := json.Marshal(a)
 	to.largest.Store(max(to.largest.Load(), int64(len(body))))
-	out := new(answer)
-	return out, json.Unmarshal(body, out)
+	var out answer
+	err = json.Unmarshal(body, &out)
+	return out, err
 }
 
-func (m *member) serveJSON(ctx context.Context, request []byte) (*answer, error) {
-	q := new(Query)
-	if err := json.Unmarshal(request, q); err != nil {
-		return nil, err
+func (m *member) serveJSON(ctx context.Context, request []byte) (answer, error) {
+	var q Query
+	if err := json.Unmarshal(request, &q); err != nil {
+		return answer{}, err
 	}
-	return m.question().Serve(ctx, q)
+	return m.serve(ctx, q)
 }
 
 func (m *member) wantReceivers(t *testing.T, want int, wantWait bool) {
@@ -169,7 +170,7 @@ func TestLongListIsReservedAndSentInParts(t *testing.T) {
 
 func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	if q := New().question(); q.Name != "roster" || !q.WhileResponsive {
+	if q := askerOf(nil); q.Question != "roster" || !q.WhileResponsive {
 		t.Errorf("got %+v", q)
 	}
 }
