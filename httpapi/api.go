@@ -50,22 +50,22 @@ type Node interface {
 	// Leave decommissions this node: it transfers its data to the other members and leaves the cluster. Leave
 	// returns as soon as that has started, and does nothing if the node is already leaving. It fails with
 	// node.ErrLastMember, node.ErrTooFew, node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
-	Leave(ctx context.Context) error
+	Leave(ctx context.Context, opts node.ChangeOptions) error
 	// Forget removes a member that is down, and returns once the cluster has agreed on the removal. With force,
 	// it proceeds even if a majority of the members is down. It fails with node.ErrMemberUp, node.ErrNoMember,
 	// node.ErrTooFew, node.ErrLastMember, node.ErrBusy or node.ErrNotReady.
-	Forget(ctx context.Context, name string, force bool) error
+	Forget(ctx context.Context, name string, force bool, opts node.ChangeOptions) error
 	// SetReplicas sets the replication factor, from 1 to node.MaxReplicas, and returns once the cluster has
 	// agreed on the change. PlanReplicas previews the change without making it. They fail with node.ErrTooFew,
 	// node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
-	SetReplicas(ctx context.Context, replicas int) error
+	SetReplicas(ctx context.Context, replicas int, opts node.ChangeOptions) error
 	PlanReplicas(ctx context.Context, replicas int) (node.ReplicasPlan, error)
 
 	// [node.Node] documents the remaining methods.
 
 	CancelRebalance(ctx context.Context) (effects []string, err error)
 	PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error)
-	SetLayout(ctx context.Context, layout ring.Layout) error
+	SetLayout(ctx context.Context, layout ring.Layout, opts node.ChangeOptions) error
 	Preview(ctx context.Context, change topology.Intent) (node.Forecast, error)
 	Recover(ctx context.Context, force bool) error
 }

@@ -95,7 +95,7 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	err = s.changeTopology(r, func(ctx context.Context) error { return s.node.Forget(ctx, name, force) })
+	err = s.changeTopology(r, func(ctx context.Context, opts node.ChangeOptions) error { return s.node.Forget(ctx, name, force, opts) })
 	if errors.Is(err, node.ErrTooFew) && !force {
 		err = fmt.Errorf("%w; %s", err, forceAdvice)
 	}
@@ -144,7 +144,10 @@ func (s *Server) setReplicas(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.changeTopology(r, func(ctx context.Context) error { return s.node.SetReplicas(ctx, replicas) }); err != nil {
+	change := func(ctx context.Context, opts node.ChangeOptions) error {
+		return s.node.SetReplicas(ctx, replicas, opts)
+	}
+	if err := s.changeTopology(r, change); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

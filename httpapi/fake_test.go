@@ -165,11 +165,13 @@ func (f *fake) Explain(_ context.Context, key []byte) (node.Explanation, error) 
 	}, f.Ready()
 }
 
-func (f *fake) Leave(context.Context) error { return f.leave() }
+func (f *fake) Leave(context.Context, node.ChangeOptions) error { return f.leave() }
 
-func (f *fake) Forget(_ context.Context, name string, force bool) error { return f.forget(name, force) }
+func (f *fake) Forget(_ context.Context, name string, force bool, _ node.ChangeOptions) error {
+	return f.forget(name, force)
+}
 
-func (f *fake) SetReplicas(_ context.Context, n int) error { return f.copies(n) }
+func (f *fake) SetReplicas(_ context.Context, n int, _ node.ChangeOptions) error { return f.copies(n) }
 
 func (f *fake) PlanReplicas(_ context.Context, n int) (node.ReplicasPlan, error) {
 	return node.ReplicasPlan{
@@ -177,7 +179,7 @@ func (f *fake) PlanReplicas(_ context.Context, n int) (node.ReplicasPlan, error)
 	}, f.copies(n)
 }
 
-func (f *fake) SetLayout(_ context.Context, layout ring.Layout) error {
+func (f *fake) SetLayout(_ context.Context, layout ring.Layout, _ node.ChangeOptions) error {
 	if f.relayout == nil {
 		return nil
 	}
@@ -185,7 +187,7 @@ func (f *fake) SetLayout(_ context.Context, layout ring.Layout) error {
 }
 
 func (f *fake) PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error) {
-	return node.LayoutPlan{To: layout, Changes: true, Moved: 16, BytesToCopy: 1600}, f.SetLayout(ctx, layout)
+	return node.LayoutPlan{To: layout, Changes: true, Moved: 16, BytesToCopy: 1600}, f.SetLayout(ctx, layout, node.ChangeOptions{})
 }
 
 func (f *fake) CancelRebalance(context.Context) ([]string, error) {

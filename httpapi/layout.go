@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -43,7 +44,8 @@ func (s *Server) setLayout(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.changeTopology(r, func(ctx context.Context) error { return s.node.SetLayout(ctx, layout) }); err != nil {
+	change := func(ctx context.Context, opts node.ChangeOptions) error { return s.node.SetLayout(ctx, layout, opts) }
+	if err := s.changeTopology(r, change); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -26,7 +26,7 @@ const (
 )
 
 // changeTopology runs a change within the request's time limit, and applies its ignore_space parameter.
-func (s *Server) changeTopology(r *http.Request, change func(context.Context) error) error {
+func (s *Server) changeTopology(r *http.Request, change func(context.Context, node.ChangeOptions) error) error {
 	query, err := parseQuery(r.URL)
 	if err != nil {
 		return err
@@ -37,11 +37,8 @@ func (s *Server) changeTopology(r *http.Request, change func(context.Context) er
 	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	if ignore {
-		return change(node.IgnoreSpace(ctx))
-	}
-	err = change(ctx)
-	if errors.Is(err, kv.ErrFull) {
+	err = change(ctx, node.ChangeOptions{IgnoreSpace: ignore})
+	if errors.Is(err, kv.ErrFull) && !ignore {
 		return fmt.Errorf("%w; add space or a node with the same kind of --store, or delete keys; ignore_space=true (--ignore-space) skips the space check", err)
 	}
 	return err

@@ -30,10 +30,13 @@ var (
 	ErrResume    = recovery.ErrResume    // restart under the former storage ID; see Node.Handoff
 )
 
+// ChangeOptions modify Leave, Forget, SetReplicas and SetLayout.
+type ChangeOptions = topology.ChangeOptions
+
 // Leave starts to drain this node, unless it is already draining. [Node.Status] shows the progress, and
 // [Node.Left] signals completion. Its errors are ErrLastMember, ErrTooFew, ErrBusy, ErrBlocked, kv.ErrFull,
 // peer.ErrLate and ErrNotReady.
-func (n *Node) Leave(ctx context.Context) error { return n.admin.Leave(ctx) }
+func (n *Node) Leave(ctx context.Context, opts ChangeOptions) error { return n.admin.Leave(ctx, opts) }
 
 // Left returns a channel that is closed when this node has left the ring permanently, and its process may exit.
 func (n *Node) Left() <-chan struct{} { return n.keeper.Left() }
@@ -49,8 +52,8 @@ func (n *Node) RequestExit(ctx context.Context) error { return n.keeper.RequestE
 // Forget removes a member that is permanently down, and returns once the cluster has agreed. With force,
 // it removes all members that are down, even if that may lose data. Its errors are ErrMemberUp,
 // ErrNoMember, ErrTooFew, ErrLastMember, ErrNotReady, ErrBusy, ErrBlocked, kv.ErrFull, peer.ErrLate and ctx's.
-func (n *Node) Forget(ctx context.Context, name string, force bool) error {
-	return n.admin.Forget(ctx, name, force)
+func (n *Node) Forget(ctx context.Context, name string, force bool, opts ChangeOptions) error {
+	return n.admin.Forget(ctx, name, force, opts)
 }
 
 // Recover brings a cluster back into service with its remaining keys, after too many stores have lost data for
@@ -124,6 +127,6 @@ func (n *Node) PlanReplicas(ctx context.Context, replicas int) (ReplicasPlan, er
 
 // SetReplicas sets the replication factor, from 1 to MaxReplicas, and returns once the cluster has agreed.
 // Status shows the progress. Its errors are ErrBusy, ErrBlocked, ErrTooFew, kv.ErrFull, peer.ErrLate, ErrNotReady and ctx's.
-func (n *Node) SetReplicas(ctx context.Context, replicas int) error {
-	return n.admin.SetReplicas(ctx, replicas)
+func (n *Node) SetReplicas(ctx context.Context, replicas int, opts ChangeOptions) error {
+	return n.admin.SetReplicas(ctx, replicas, opts)
 }

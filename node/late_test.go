@@ -34,8 +34,8 @@ func TestNothingIsBegunTooLate(t *testing.T) {
 			n.replica.Apply(ctx, n.keeper.State().Version(), []kv.Op{apply}, results)
 			return results[0].Err
 		},
-		"leave":  func() error { return n.Leave(ctx) },
-		"forget": func() error { return n.Forget(ctx, "n2", false) },
+		"leave":  func() error { return n.Leave(ctx, ChangeOptions{}) },
+		"forget": func() error { return n.Forget(ctx, "n2", false, ChangeOptions{}) },
 	} {
 		if err := do(); !errors.Is(err, peer.ErrLate) || !errors.Is(err, peer.ErrNotSent) {
 			t.Errorf("%s: %v", what, err)

@@ -43,6 +43,6 @@ func (n *Node) PlanLayout(ctx context.Context, layout ring.Layout) (LayoutPlan, 
 
 // SetLayout changes the ring's layout, and returns once the cluster has agreed. Status shows the progress. It
 // fails with kv.ErrFull if a member lacks the space for the rebalance. Its other errors are those of SetReplicas.
-func (n *Node) SetLayout(ctx context.Context, layout ring.Layout) error {
-	return n.admin.SetLayout(ctx, layout)
+func (n *Node) SetLayout(ctx context.Context, layout ring.Layout, opts ChangeOptions) error {
+	return n.admin.SetLayout(ctx, layout, opts)
 }

@@ -16,7 +16,3 @@ type Forecast = forecast.Forecast
 func (n *Node) Preview(ctx context.Context, change topology.Intent) (Forecast, error) {
 	return n.admin.Preview(ctx, change)
 }
-
-// IgnoreSpace returns a context under which Leave, Forget, SetReplicas and SetLayout begin a change even if the
-// members lack space for it. Otherwise they reject it with kv.ErrFull.
-func IgnoreSpace(ctx context.Context) context.Context { return topology.IgnoreSpace(ctx) }

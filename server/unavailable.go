@@ -54,14 +54,14 @@ func (u unavailable) Snapshot(context.Context, func(*kv.Entry) bool) error { ret
 func (u unavailable) Explain(context.Context, []byte) (node.Explanation, error) {
 	return node.Explanation{}, u.err
 }
-func (u unavailable) Recover(context.Context, bool) error        { return u.err }
-func (u unavailable) Leave(context.Context) error                { return u.err }
-func (u unavailable) Forget(context.Context, string, bool) error { return u.err }
-func (u unavailable) SetReplicas(context.Context, int) error     { return u.err }
+func (u unavailable) Recover(context.Context, bool) error                            { return u.err }
+func (u unavailable) Leave(context.Context, node.ChangeOptions) error                { return u.err }
+func (u unavailable) Forget(context.Context, string, bool, node.ChangeOptions) error { return u.err }
+func (u unavailable) SetReplicas(context.Context, int, node.ChangeOptions) error     { return u.err }
 func (u unavailable) PlanReplicas(context.Context, int) (node.ReplicasPlan, error) {
 	return node.ReplicasPlan{}, u.err
 }
-func (u unavailable) SetLayout(context.Context, ring.Layout) error { return u.err }
+func (u unavailable) SetLayout(context.Context, ring.Layout, node.ChangeOptions) error { return u.err }
 func (u unavailable) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
 	return node.LayoutPlan{}, u.err
 }

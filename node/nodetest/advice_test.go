@@ -129,11 +129,11 @@ func (o *operator) startRebalance() {
 		o.start(o.newName())
 	case 2:
 		o.t.Log(last, "leaves")
-		must(o.t, o.c.Node(last).Leave(o.t.Context()))
+		must(o.t, o.c.Node(last).Leave(o.t.Context(), node.ChangeOptions{}))
 	case 3:
 		replicas := []int{2, 4, 5}[o.dice.IntN(3)]
 		o.t.Log("the replication factor becomes", replicas)
-		must(o.t, o.c.Node(last).SetReplicas(o.t.Context(), replicas))
+		must(o.t, o.c.Node(last).SetReplicas(o.t.Context(), replicas, node.ChangeOptions{}))
 	}
 	o.pass(time.Duration(o.dice.IntN(1500)) * time.Millisecond)
 }
@@ -182,7 +182,7 @@ func TestForceRemovesAllMembersThatAreDown(t *testing.T) {
 				o.kill("n5", true)
 				o.kill("n6", true)
 				o.pass(2 * time.Second)
-				must(t, o.c.Node("n2").Forget(t.Context(), "n5", true))
+				must(t, o.c.Node("n2").Forget(t.Context(), "n5", true, node.ChangeOptions{}))
 				if !o.recovers(forgetAfter / 2) {
 					t.Errorf("problems: %+v", o.status("n1").Problems)
 				}
@@ -200,7 +200,7 @@ func TestForceWaitsForAMemberWithoutSpace(t *testing.T) {
 		o.kill("n4", true)
 		o.kill("n5", true)
 		o.pass(3 * time.Second)
-		if err := o.c.Node("n1").Forget(t.Context(), "n4", true); !errors.Is(err, node.ErrBlocked) {
+		if err := o.c.Node("n1").Forget(t.Context(), "n4", true, node.ChangeOptions{}); !errors.Is(err, node.ErrBlocked) {
 			t.Fatalf("forget returns %v, want ErrBlocked", err)
 		}
 		o.repair()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -36,7 +37,7 @@ func withOnlyFormerMembers(t *testing.T, test func(*operator)) {
 		o := newOperator(t, 3, Options{Partitions: 16})
 		o.write("before", 32)
 		for _, name := range []string{"n1", "n2"} {
-			must(t, o.c.Node(name).Leave(t.Context()))
+			must(t, o.c.Node(name).Leave(t.Context(), node.ChangeOptions{}))
 			o.pass(time.Minute)
 		}
 		o.kill("n3", false)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // withOperator runs a test on a cluster that has some keys, and disks that can be damaged.
@@ -156,7 +157,7 @@ func TestAdviceToAddNodesCountsQueuedLeavesAndJoins(t *testing.T) {
 	withOperator(t, 4, Options{TransferRate: slowTransfers}, func(o *operator) {
 		accepted := make(chan error)
 		for _, name := range []string{"n3", "n4"} {
-			go func() { accepted <- o.c.Node(name).Leave(o.t.Context()) }()
+			go func() { accepted <- o.c.Node(name).Leave(o.t.Context(), node.ChangeOptions{}) }()
 		}
 		must(o.t, errors.Join(<-accepted, <-accepted))
 		if !o.advisesMoreNodes() {
@@ -182,7 +183,7 @@ func TestOpenWatchDropsTheKeysThatARecoveryHasLost(t *testing.T) {
 
 func TestAdviceAsksForSpaceOnALeavingMemberThatRefusesHints(t *testing.T) {
 	withOperator(t, 4, Options{TransferRate: slowTransfers / 3}, func(o *operator) {
-		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(time.Second)
 		fillStore(kv.ErrFull)(o, "n4")
 		o.pass(20 * time.Second)

@@ -146,9 +146,9 @@ func TestGainedPartitionsHaveNoFloor(t *testing.T) {
 				}
 				restart()
 				c.AwaitSettled()
-				must(t, c.Node("n2").SetReplicas(t.Context(), 1)) // n1 loses these keys, and then gains them again
+				must(t, c.Node("n2").SetReplicas(t.Context(), 1, node.ChangeOptions{})) // n1 loses these keys, and then gains them again
 				c.AwaitSettled()
-				must(t, c.Node("n2").SetReplicas(t.Context(), 2))
+				must(t, c.Node("n2").SetReplicas(t.Context(), 2, node.ChangeOptions{}))
 				moving(t, c)
 				if crash {
 					c.Pass(300 * time.Millisecond)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // A node starts on a disk that is full to the last byte. It is read, and the others take
@@ -141,7 +142,7 @@ func TestWhoLeavesDoesItsPart(t *testing.T) {
 		}
 		c.FailStore("n2", kv.ErrFull)
 		left := make(chan error, 1)
-		go func() { left <- c.Node("n4").Leave(t.Context()) }()
+		go func() { left <- c.Node("n4").Leave(t.Context(), node.ChangeOptions{}) }()
 		c.Pass(10 * time.Second)
 		st, err := c.Node("n1").Status(t.Context())
 		if err != nil || st.Change == nil || c.Node("n4").Ready() == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 )
 
@@ -127,7 +128,7 @@ var faults = map[string]func(c *Cluster, dice *rand.Rand){
 		name := fmt.Sprintf("m%d", dice.Uint32())
 		c.Join(name)
 		for _, n := range []int{1 + dice.IntN(4), 1 + dice.IntN(4), 3} {
-			if err := c.Node(three[dice.IntN(3)]).SetReplicas(c.t.Context(), n); err != nil {
+			if err := c.Node(three[dice.IntN(3)]).SetReplicas(c.t.Context(), n, node.ChangeOptions{}); err != nil {
 				c.t.Errorf("%d replicas: %v", n, err)
 			}
 			c.AwaitSettled()

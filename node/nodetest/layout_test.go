@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -24,14 +25,14 @@ func TestNodeJoinsFullMembersUngroupedUntilThereIsSpace(t *testing.T) {
 		if got := n.Ring().Record().Ungrouped; !slices.Equal(got, []string{"new"}) {
 			t.Fatalf("after %d keys, %q are ungrouped", keys, got)
 		}
-		if err := n.SetLayout(t.Context(), ring.Scattered); !errors.Is(err, kv.ErrFull) {
+		if err := n.SetLayout(t.Context(), ring.Scattered, node.ChangeOptions{}); !errors.Is(err, kv.ErrFull) {
 			t.Fatalf("a change of layout in a full cluster: %v, want ErrFull", err)
 		}
 
 		for key := keys / 4; key < keys; key++ {
 			must(t, c.Delete("n1", fmt.Sprint(key), "all"))
 		}
-		c.Await("the change of layout", func() error { return n.SetLayout(t.Context(), ring.Grouped) })
+		c.Await("the change of layout", func() error { return n.SetLayout(t.Context(), ring.Grouped, node.ChangeOptions{}) })
 		c.AwaitSettled()
 		if got := n.Ring().Record().Ungrouped; len(got) > 0 {
 			t.Errorf("%q are still ungrouped", got)

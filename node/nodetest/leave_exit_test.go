@@ -4,6 +4,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // After an error, a restart policy would make the node join again.
@@ -16,7 +18,7 @@ func TestNodeThatHasLeftExitsCleanlyDespiteAnUnfinishedRequest(t *testing.T) {
 		_, err = io.WriteString(conn, "POST /v1/bulk HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-ndjson\r\nContent-Length: 100\r\n\r\n{")
 		must(o.t, err)
 
-		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(time.Minute) // It fails the test if a node exits with an error.
 		o.expectAllKeysOn(3)
 	})

@@ -3,6 +3,8 @@ package nodetest
 import (
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // The leave command polls every 300 ms, and may be unable to reach any other member.
@@ -12,7 +14,7 @@ func TestNodeReportsItsLeaveBeforeItExits(t *testing.T) {
 		o := newOperator(t, 4, Options{Seed: 1, Partitions: 64})
 		n := o.c.Node("n4")
 		o.c.setMember("n4", false)
-		must(t, n.Leave(t.Context()))
+		must(t, n.Leave(t.Context(), node.ChangeOptions{}))
 		<-n.Left()
 		left := time.Now()
 		must(t, o.c.AwaitEnd("n4"))

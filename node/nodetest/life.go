@@ -254,7 +254,7 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 	c.event("fault: %s is asked to leave", name)
 	n := c.Node(name)
 	c.setMember(name, false) // The node may exit on its own as soon as it has left.
-	if err := n.Leave(ctx); err != nil {
+	if err := n.Leave(ctx, node.ChangeOptions{}); err != nil {
 		c.setMember(name, true)
 		return err
 	}
@@ -272,7 +272,7 @@ func (c *Cluster) Forget(ctx context.Context, through, name string, force bool) 
 	c.t.Helper()
 	c.event("fault: %s is asked to forget %s, force=%t", through, name, force)
 	c.setMember(name, false)
-	if err := c.Node(through).Forget(ctx, name, force); err != nil {
+	if err := c.Node(through).Forget(ctx, name, force, node.ChangeOptions{}); err != nil {
 		c.setMember(name, true)
 		return err
 	}

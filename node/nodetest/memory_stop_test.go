@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -118,7 +119,7 @@ func TestMemoryNodesOutlastAPartition(t *testing.T) {
 
 func TestLeavingMemoryNodeKeepsTheOnlyCopy(t *testing.T) {
 	withMemoryNodes(t, 3, Options{Replicas: 1, TransferRate: slowTransfers}, func(o *operator) {
-		must(o.t, o.c.Node("n3").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n3").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(time.Second)
 		o.terminate("n3")
 		o.pass(afterDrainTimeout)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -27,7 +28,7 @@ func TestMemberThatMissedWritesRecoversWhenItLosesItsPartitions(t *testing.T) {
 			must(t, putWithTTL(c.Cluster, last, fmt.Sprint("key", i), []byte("value"), time.Hour))
 		}
 		o.pass(3 * time.Second)
-		must(t, c.Node("n1").SetReplicas(t.Context(), 2))
+		must(t, c.Node("n1").SetReplicas(t.Context(), 2, node.ChangeOptions{}))
 		c.Await("the smaller ring", func() error {
 			r := c.Node(last).Ring()
 			if slices.Contains(r.Replicas(0), r.Index(last)) {

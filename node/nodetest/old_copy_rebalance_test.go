@@ -16,7 +16,7 @@ func TestRecoverMergesOldCopiesFromBeforeAnUnfinishedRebalance(t *testing.T) {
 		third := o.c.copyStore("n3")
 		o.pass(witnessDelay)
 		o.kill("n5", false) // The rebalance waits for it.
-		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(time.Second)
 		o.restore("n2", second)
 		o.restore("n3", third)
@@ -32,7 +32,7 @@ func TestRecoverMergesOldCopiesFromTheMiddleOfARebalance(t *testing.T) {
 	withOldValue(t, 5, 3, func(o *operator) {
 		must(o.t, o.c.Put("n1", "k", "new", "all"))
 		o.kill("n5", false) // The rebalance waits for it.
-		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(time.Second)
 		second := o.c.copyStore("n2")
 		third := o.c.copyStore("n3")

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"testing"
 
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -35,7 +36,7 @@ func TestPreviewConfirmationAndStatusAgreeOnTheSize(t *testing.T) {
 		want := preview(topology.Intent{Replicas: 4}).Receives
 		expect("the plan for 4 replicas", more.BytesToCopy, want, 0)
 
-		must(t, n.SetReplicas(t.Context(), 4))
+		must(t, n.SetReplicas(t.Context(), 4, node.ChangeOptions{}))
 		o.kill("n4", false) // The rebalance waits for it.
 		// During a rebalance, a store's partitions count as equally large.
 		expect("the status", o.status("n1").Change.BytesToMove, want, want/20)

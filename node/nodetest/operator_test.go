@@ -425,7 +425,7 @@ func (o *operator) run(against string, args []string) error {
 	switch args[0] {
 	case "forget":
 		o.forced = o.forced || force
-		return o.c.Node(against).Forget(ctx, args[1], force)
+		return o.c.Node(against).Forget(ctx, args[1], force, node.ChangeOptions{})
 	case "serve":
 		name := o.newName()
 		o.c.replaces[name] = []string{args[slices.Index(args, "--replace")+1]}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 func TestRepairDoesNotBlameAMemberThatHasReturned(t *testing.T) {
@@ -57,7 +57,7 @@ func TestLaggingNodeAdvisesNoCommandForAFormerMember(t *testing.T) {
 			o := newOperator(t, 2, Options{Replicas: 1, Partitions: 16, TransferRate: 2 << 10})
 			o.write("before", 128)
 			leaving := o.c.Node("n2")
-			must(t, leaving.Leave(t.Context()))
+			must(t, leaving.Leave(t.Context(), node.ChangeOptions{}))
 			moving(t, o.c.Cluster)
 			o.start("n3") // It waits to join, so the rebalance does not wait for it.
 			o.pass(3 * time.Second)
@@ -81,7 +81,7 @@ func TestLaggingNodeAdvisesNoCommandForAFormerMember(t *testing.T) {
 			o.kill("n5", true)
 			o.pass(3 * time.Second)
 			o.c.FailStore("n4", ErrBrimful) // It cannot save the next ring.
-			must(t, o.c.Node("n1").Forget(topology.IgnoreSpace(t.Context()), "n5", false))
+			must(t, o.c.Node("n1").Forget(t.Context(), "n5", false, node.ChangeOptions{IgnoreSpace: true}))
 			o.wantNoCommandAbout("n5", "n4")
 		})
 	})

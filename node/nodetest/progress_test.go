@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 const progressPartitions = 128
@@ -55,7 +56,7 @@ func TestReportedProgressMatchesStoredShare(t *testing.T) {
 		"join": {2, 2, 1, []string{"n3"}, func(_ *testing.T, c *Cluster) { c.Start("n3") }},
 		"leave": {3, 1, 3, []string{"n1", "n2"}, func(t *testing.T, c *Cluster) {
 			c.setMember("n3", false)
-			must(t, c.Node("n3").Leave(t.Context()))
+			must(t, c.Node("n3").Leave(t.Context(), node.ChangeOptions{}))
 		}},
 		"refill": {3, 3, 1, []string{"n2"}, func(_ *testing.T, c *Cluster) {
 			all := make([]int, progressPartitions)

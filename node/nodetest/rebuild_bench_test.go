@@ -74,7 +74,7 @@ func newFilledCluster(b *testing.B, layout ring.Layout) *Cluster {
 		return nil
 	}
 	c := New(b, opts)
-	c.Await("the layout", func() error { return c.Node("n1").SetLayout(b.Context(), layout) })
+	c.Await("the layout", func() error { return c.Node("n1").SetLayout(b.Context(), layout, node.ChangeOptions{}) })
 	c.AwaitSettled()
 
 	r := c.Node("n1").Ring()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -44,7 +45,7 @@ func TestStatusIsOKOnlyOnceKeysSurviveAFailure(t *testing.T) {
 			}
 		}
 	}
-	raise := func(c *Cluster) { must(c.t, c.Node("n1").SetReplicas(c.t.Context(), 3)) }
+	raise := func(c *Cluster) { must(c.t, c.Node("n1").SetReplicas(c.t.Context(), 3, node.ChangeOptions{})) }
 	for name, test := range map[string]struct {
 		members, replicas int
 		change            func(*Cluster)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // disputedKey is the key on which the sources of a copy disagree.
@@ -112,7 +113,7 @@ func TestRepairEndsWithoutAMajorityOfIntactReplicas(t *testing.T) {
 				for _, name := range victims {
 					emptied = append(emptied, c.damage(name, partitionOfKey(disputedKey), nil))
 				}
-				must(t, c.Node("n1").SetReplicas(t.Context(), change.to))
+				must(t, c.Node("n1").SetReplicas(t.Context(), change.to, node.ChangeOptions{}))
 				if change.wiped {
 					c.Kill(sources[0])
 					c.Wipe(sources[0])
@@ -142,7 +143,7 @@ func TestFailingWritersDoNotStarveARepair(t *testing.T) {
 		entry := entryBelowCeilings(t, c)
 		replicas := disputedReplicas(c)
 		emptied := c.damage(replicas[0], partitionOfKey(disputedKey), nil)
-		must(t, c.Node("n1").SetReplicas(t.Context(), 2))
+		must(t, c.Node("n1").SetReplicas(t.Context(), 2, node.ChangeOptions{}))
 		restartWithEntry(t, c, replicas[1:], entry)
 		c.Pass(3 * time.Second)
 		c.saveTime.Store(int64(400 * time.Millisecond))

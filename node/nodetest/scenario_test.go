@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // scenario runs a cluster of three in a bubble.
@@ -134,7 +135,7 @@ func TestDeathWhileLeaving(t *testing.T) {
 				load := c.Load(LoadOptions{Every: 60 * time.Millisecond})
 				c.Pass(2 * time.Second)
 				c.setMember("n2", false)
-				must(t, c.Node("n2").Leave(t.Context()))
+				must(t, c.Node("n2").Leave(t.Context(), node.ChangeOptions{}))
 				moving(t, c)
 				c.Kill(victim)
 				c.Pass(6 * time.Second)

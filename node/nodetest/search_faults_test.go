@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 	"github.com/thunderdb/thunderdb/txn"
@@ -409,7 +410,7 @@ func (n *nemesis) leave(victim string) repair {
 	if n.mustStay(victim) {
 		return notInjected
 	}
-	n.command(victim, "leave", func(ctx context.Context, l *life) error { return l.node.Leave(ctx) })
+	n.command(victim, "leave", func(ctx context.Context, l *life) error { return l.node.Leave(ctx, node.ChangeOptions{}) })
 	return repair{}
 }
 
@@ -419,7 +420,9 @@ func (n *nemesis) changeReplicas(victim string) repair {
 }
 
 func (n *nemesis) setReplicas(through string, replicas int) {
-	n.command(through, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
+	n.command(through, "change the replication factor", func(ctx context.Context, l *life) error {
+		return l.node.SetReplicas(ctx, replicas, node.ChangeOptions{})
+	})
 }
 
 // changeLayout switches to the layout that the victim does not have.
@@ -428,6 +431,6 @@ func (n *nemesis) changeLayout(victim string) repair {
 	if r := n.Node(victim).Ring(); r != nil && r.Record().Layout == ring.Grouped {
 		layout = ring.Scattered
 	}
-	n.command(victim, "change the layout to "+layout.String(), func(ctx context.Context, l *life) error { return l.node.SetLayout(ctx, layout) })
+	n.command(victim, "change the layout to "+layout.String(), func(ctx context.Context, l *life) error { return l.node.SetLayout(ctx, layout, node.ChangeOptions{}) })
 	return repair{}
 }

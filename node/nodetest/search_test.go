@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/test/testkit/simnet"
 	"github.com/thunderdb/thunderdb/txn"
 	"github.com/thunderdb/thunderdb/txn/format"
@@ -149,7 +150,7 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 		c.Await("transactions on "+name, c.process(name).layer.Enabled)
 	}
 	if plan.layout != c.Node(c.Live()[0]).Ring().Record().Layout {
-		c.Await("the layout", func() error { return c.Node(c.Live()[0]).SetLayout(t.Context(), plan.layout) })
+		c.Await("the layout", func() error { return c.Node(c.Live()[0]).SetLayout(t.Context(), plan.layout, node.ChangeOptions{}) })
 		c.AwaitSettled()
 	}
 	s := &search{txnCluster: c, operator: o, plan: plan, quorums: quorums, destroyed: map[uint64]bool{}}

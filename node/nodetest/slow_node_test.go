@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -253,7 +254,7 @@ func TestNodeThatSendsLargeValuesIsNotSlow(t *testing.T) {
 			}
 		},
 		"rebalance": func(c *txnCluster, _ []string) {
-			must(c.t, c.Node("n2").SetReplicas(c.t.Context(), 3))
+			must(c.t, c.Node("n2").SetReplicas(c.t.Context(), 3, node.ChangeOptions{}))
 			c.Pass(15 * time.Second)
 		},
 	} {

@@ -109,12 +109,13 @@ func TestRequestedChangesMustFit(t *testing.T) {
 			t.Parallel()
 			withSnugStores(t, func(o *operator) {
 				n, ctx := o.c.Node("n4"), o.t.Context()
-				request := func() error { return n.Leave(ctx) }
+				var opts node.ChangeOptions
+				request := func() error { return n.Leave(ctx, opts) }
 				if intent.Forget != "" {
 					o.kill(intent.Forget, true)
-					request = func() error { return n.Forget(ctx, intent.Forget, false) }
+					request = func() error { return n.Forget(ctx, intent.Forget, false, opts) }
 				} else if intent.Replicas != 0 {
-					request = func() error { return n.SetReplicas(ctx, intent.Replicas) }
+					request = func() error { return n.SetReplicas(ctx, intent.Replicas, opts) }
 				}
 				o.pass(2 * time.Second)
 				before := o.newestVersion()
@@ -128,7 +129,7 @@ func TestRequestedChangesMustFit(t *testing.T) {
 				if o.newestVersion() != before {
 					o.t.Fatal("the ring has changed")
 				}
-				ctx = node.IgnoreSpace(ctx)
+				opts.IgnoreSpace = true
 				must(o.t, request())
 				o.pass(2 * time.Second)
 				if o.newestVersion() == before {
@@ -174,8 +175,8 @@ func TestConcurrentLeavesAreCheckedInTurn(t *testing.T) {
 		o.resize("n2", 0)
 		o.resize("n3", 0)
 		o.resize("n4", 0)
-		must(o.t, o.c.Node("n5").Leave(o.t.Context()))
-		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		must(o.t, o.c.Node("n5").Leave(o.t.Context(), node.ChangeOptions{}))
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{}))
 		o.pass(amplyLater)
 		st := o.status("n1")
 		leaving := slices.ContainsFunc(st.Members, func(m node.MemberState) bool { return m.Status == "leaving" })

@@ -13,13 +13,17 @@ import (
 
 // forcedChanges do not fit into the stores of withSnugStores.
 var forcedChanges = map[string]func(*operator){
-	"leave":    func(o *operator) { must(o.t, o.c.Node("n4").Leave(node.IgnoreSpace(o.t.Context()))) },
-	"replicas": func(o *operator) { must(o.t, o.c.Node("n4").SetReplicas(node.IgnoreSpace(o.t.Context()), 4)) },
-	"join":     func(o *operator) { o.startAs("n5", machine{capacity: tinyStore, ignoreSpace: true}) },
+	"leave": func(o *operator) {
+		must(o.t, o.c.Node("n4").Leave(o.t.Context(), node.ChangeOptions{IgnoreSpace: true}))
+	},
+	"replicas": func(o *operator) {
+		must(o.t, o.c.Node("n4").SetReplicas(o.t.Context(), 4, node.ChangeOptions{IgnoreSpace: true}))
+	},
+	"join": func(o *operator) { o.startAs("n5", machine{capacity: tinyStore, ignoreSpace: true}) },
 	"forget": func(o *operator) {
 		o.kill("n4", true)
 		o.pass(2 * time.Second)
-		must(o.t, o.c.Node("n1").Forget(node.IgnoreSpace(o.t.Context()), "n4", false))
+		must(o.t, o.c.Node("n1").Forget(o.t.Context(), "n4", false, node.ChangeOptions{IgnoreSpace: true}))
 	},
 }
 
@@ -49,12 +53,12 @@ func TestWaysOutOfAStuckRebalance(t *testing.T) {
 			_, err := o.c.Node("n2").CancelRebalance(o.t.Context())
 			must(o.t, err)
 		},
-		"n5 leaves": func(o *operator) { must(o.t, o.c.Node("n5").Leave(o.t.Context())) },
+		"n5 leaves": func(o *operator) { must(o.t, o.c.Node("n5").Leave(o.t.Context(), node.ChangeOptions{})) },
 		"n6 joins":  func(o *operator) { o.startAs("n6", machine{}) },
 		"n6 joins and n5 leaves": func(o *operator) {
 			o.startAs("n6", machine{})
 			o.pass(15 * time.Second)
-			must(o.t, o.c.Node("n5").Leave(o.t.Context()))
+			must(o.t, o.c.Node("n5").Leave(o.t.Context(), node.ChangeOptions{}))
 		},
 		"a new n4 joins": func(o *operator) {
 			o.wipe("n4")

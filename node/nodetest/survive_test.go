@@ -124,7 +124,7 @@ func TestForcedThroughALeaver(t *testing.T) {
 		for i := range 100 {
 			must(t, c.Put("n1", fmt.Sprint(i), strings.Repeat("v", 1000), "all"))
 		}
-		must(t, c.Node("n4").Leave(t.Context()))
+		must(t, c.Node("n4").Leave(t.Context(), node.ChangeOptions{}))
 		c.Await("n4 to be on its way out", func() error {
 			if !c.Node("n1").Upkeep().Changing {
 				return errors.New("not yet")

@@ -54,7 +54,7 @@ func TestTransactionCarriesNothingAcrossAFlushInProgress(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{Nodes: five, Partitions: 256}, func(t *testing.T, c *txnCluster) {
 		// Only this layout has a partition for every choice of replicas.
-		c.Await("the layout", func() error { return c.Node("n1").SetLayout(t.Context(), ring.Scattered) })
+		c.Await("the layout", func() error { return c.Node("n1").SetLayout(t.Context(), ring.Scattered, node.ChangeOptions{}) })
 		c.AwaitSettled()
 		executor, others := c.bystanders()
 		flusher, early := others[0], others[1]

@@ -35,7 +35,7 @@ func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 	err = fmt.Errorf("%w: all members that are up have copied their data, and it is only waiting for %s",
 		ErrNotCancellable, remedy.DistinctNames(k.Waiting(k.pool.View())))
 	for _, m := range s.hardState.vetoers(nodes.IsUp) {
-		err = k.request(ctx, m.Name, changeQuestion{Cancel: s.Version()})
+		err = k.request(ctx, m.Name, changeQuestion{Cancel: s.Version()}, ChangeOptions{})
 		if !errors.Is(err, ErrNotCancellable) {
 			break
 		}

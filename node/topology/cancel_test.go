@@ -36,7 +36,7 @@ func (w *world) stallAtN2() {
 	w.founded(fourNames...)
 	w.writeAll("n1")
 	w.places["n2"].data.blocks(true)
-	if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 4) }); err != nil {
+	if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 4, ChangeOptions{}) }); err != nil {
 		w.t.Fatal(err)
 	}
 	w.pass(2 * time.Second)
@@ -106,7 +106,9 @@ func TestCancelNamesWhyItIsRefused(t *testing.T) {
 			w.founded(fourNames...)
 			w.places["n2"].data.blocks(true)
 			w.kill("n4")
-			if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, "n4", false) }); err != nil {
+			if err := w.in(func(ctx context.Context) error {
+				return w.places["n1"].keeper.Forget(ctx, "n4", false, ChangeOptions{})
+			}); err != nil {
 				w.t.Fatal(err)
 			}
 		},

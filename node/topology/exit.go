@@ -119,7 +119,7 @@ func (e *exitVoter) answerRemoval(ctx context.Context, in Knowledge) (refusal, e
 	if err := e.keeper.learn(ctx, &in); err != nil {
 		return refusal{}, err
 	}
-	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage})), nil
+	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage}, ChangeOptions{})), nil
 }
 
 // checkProposal returns an error if a proposed record depends on members or joining nodes that are exiting

@@ -54,10 +54,10 @@ func TestNoRingDependsOnANodeThatMayExit(t *testing.T) {
 		w.withoutQuestion(string(askRemoval))
 		w.expectExit("n3", nil)
 		k := w.places["n1"].keeper
-		if err := k.SetReplicas(w.t.Context(), 1); !errors.Is(err, ErrBusy) {
+		if err := k.SetReplicas(w.t.Context(), 1, ChangeOptions{}); !errors.Is(err, ErrBusy) {
 			t.Errorf("one replica: %v, want ErrBusy", err)
 		}
-		if err := k.SetReplicas(w.t.Context(), 2); err != nil {
+		if err := k.SetReplicas(w.t.Context(), 2, ChangeOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		w.pass(time.Minute)

@@ -17,12 +17,12 @@ import (
 // forceByFirst delegates a forced removal to the first member that is up. A forced removal involves no vote. If
 // several nodes each carried one out, for example because a script asked them all, each would start its own
 // generation and the cluster would split.
-func (k *Keeper) forceByFirst(ctx context.Context, name string) error {
+func (k *Keeper) forceByFirst(ctx context.Context, name string, opts ChangeOptions) error {
 	if _, err := k.gatherKnowledge(ctx); err != nil {
 		return err
 	}
 	if first := k.firstUp(); first != k.cfg.Name {
-		return k.request(ctx, first, changeQuestion{Forget: name, Force: true})
+		return k.request(ctx, first, changeQuestion{Forget: name, Force: true}, opts)
 	}
 	return k.force(ctx, name)
 }

@@ -20,7 +20,7 @@ func (w *world) forcedOn() {
 	for _, name := range []string{"n3", "n4", "n5"} {
 		w.kill(name)
 	}
-	if err := w.places["n1"].keeper.Forget(w.t.Context(), "n3", true); err != nil {
+	if err := w.places["n1"].keeper.Forget(w.t.Context(), "n3", true, ChangeOptions{}); err != nil {
 		w.t.Fatal(err)
 	}
 	w.await(2, "n1", "n2")
@@ -130,11 +130,11 @@ func TestForgetWithoutAMajorityNeedsForceAndStartsAGeneration(t *testing.T) {
 		}
 		clear(w.acked) // Some acknowledged writes are lost.
 		k := w.places["n1"].keeper
-		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", false) })
+		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", false, ChangeOptions{}) })
 		if !errors.Is(err, ErrTooFew) {
 			t.Fatalf("Forget without force = %v, want ErrTooFew", err)
 		}
-		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", true) }); err != nil {
+		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", true, ChangeOptions{}) }); err != nil {
 			t.Fatal(err)
 		}
 		w.await(2, "n1", "n2")
@@ -200,7 +200,7 @@ func TestRepeatedForceKeepsTheNodesThatHaveReturned(t *testing.T) {
 		}
 		w.pass(5 * time.Second)
 		k := w.places["n1"].keeper
-		if err := w.places["n2"].keeper.Forget(w.t.Context(), "n4", true); err != nil {
+		if err := w.places["n2"].keeper.Forget(w.t.Context(), "n4", true, ChangeOptions{}); err != nil {
 			t.Error(err)
 		}
 		w.mu.Lock()
@@ -209,7 +209,7 @@ func TestRepeatedForceKeepsTheNodesThatHaveReturned(t *testing.T) {
 			return membership.NewView([]membership.Node{self})
 		}
 		w.mu.Unlock()
-		if err := k.Forget(w.t.Context(), "n5", true); !errors.Is(err, ErrMemberUp) {
+		if err := k.Forget(w.t.Context(), "n5", true, ChangeOptions{}); !errors.Is(err, ErrMemberUp) {
 			t.Errorf("%v, want ErrMemberUp", err)
 		}
 		if s := k.State(); generationOf(s.Cluster()).number != 2 || len(s.Ring.Members()) != 5 {
@@ -239,7 +239,7 @@ func TestForceReachesAWaitingNodeDespiteStaleGossip(t *testing.T) {
 					w.t.Fatal("n5 is not bound to the first generation")
 				}
 				w.showAsNewcomer("n5")
-				if err := w.places["n1"].keeper.Forget(w.t.Context(), "n4", true); err != nil {
+				if err := w.places["n1"].keeper.Forget(w.t.Context(), "n4", true, ChangeOptions{}); err != nil {
 					w.t.Fatal(err)
 				}
 				w.pass(5 * time.Second)

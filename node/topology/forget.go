@@ -18,7 +18,7 @@ import (
 // The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew (only without force), ErrBusy if concurrent
 // changes keep winning, kv.ErrFull if the remaining members lack space, or the error of ctx. A new generation
 // begins regardless of space, because nothing else would end the outage.
-func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
+func (k *Keeper) Forget(ctx context.Context, name string, force bool, opts ChangeOptions) error {
 	s := k.State()
 	if s == nil {
 		return ErrNoRing
@@ -27,7 +27,7 @@ func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
 	if member == "" && force && s.holds() { // This node was leaving, but is now the only survivor.
 		return k.force(ctx, name)
 	}
-	return k.request(ctx, member, changeQuestion{Forget: name, Force: force})
+	return k.request(ctx, member, changeQuestion{Forget: name, Force: force}, opts)
 }
 
 // find looks up a member by name in the live versions, newest first. It does not return forgotten members.

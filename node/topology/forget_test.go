@@ -114,7 +114,7 @@ func TestForgetRemovesOnlyAMemberThatIsDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		forget := func(by, name string, force bool) error {
-			return w.in(func(ctx context.Context) error { return w.places[by].keeper.Forget(ctx, name, force) })
+			return w.in(func(ctx context.Context) error { return w.places[by].keeper.Forget(ctx, name, force, ChangeOptions{}) })
 		}
 		for _, force := range []bool{false, true} {
 			if err := forget("n2", "n3", force); !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "thunderdb leave on it") {
@@ -142,12 +142,12 @@ func TestNonMemberForwardsForgetToAMember(t *testing.T) {
 		w.change = func(c *Config) { c.Cache = true } // so that n4 is never admitted
 		k := w.start("n4", false)
 		w.pass(5 * time.Second)
-		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false) })
+		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false, ChangeOptions{}) })
 		if !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "n2") {
 			t.Errorf("Forget of a running member = %v, want ErrMemberUp that names n2", err)
 		}
 		w.kill("n2")
-		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false) }); err != nil {
+		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false, ChangeOptions{}) }); err != nil {
 			t.Error(err)
 		}
 		w.await(2, "n1", "n3")
@@ -161,7 +161,7 @@ func TestForgetIsRefusedWhileTwoOfThreeReplicasAreDown(t *testing.T) {
 		w.kill("n5")
 		k := w.places["n1"].keeper
 		forget := func(name string) error {
-			return w.in(func(ctx context.Context) error { return k.Forget(ctx, name, false) })
+			return w.in(func(ctx context.Context) error { return k.Forget(ctx, name, false, ChangeOptions{}) })
 		}
 		for _, name := range []string{"n4", "n5"} { // some partition is held by both
 			if err := forget(name); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "without n4, n5") {

@@ -69,12 +69,12 @@ func TestLaggingVoterGetsTheMissedRecordFromTheProposer(t *testing.T) {
 		w.founded("n1", "n2", "n3")
 		w.breaks(func(from, to, _ string) (time.Duration, bool) { return 0, from == "n3" || to == "n3" })
 		k := w.places["n1"].keeper
-		if err := k.SetReplicas(w.t.Context(), 2); err != nil {
+		if err := k.SetReplicas(w.t.Context(), 2, ChangeOptions{}); err != nil {
 			w.t.Fatal(err)
 		}
 		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == string(askExchange) })
 		w.kill("n2")
-		if err := k.Forget(w.t.Context(), "n2", false); err != nil {
+		if err := k.Forget(w.t.Context(), "n2", false, ChangeOptions{}); err != nil {
 			w.t.Errorf("Forget, which needs n3's vote = %v, want nil", err)
 		}
 	})

@@ -21,7 +21,7 @@ func TestSetLayoutChangesTheLayoutOnAllMembers(t *testing.T) {
 				t.Fatalf("PlanLayout(%v) makes %d replicas and drops %d, with error %v; want equal counts above 0",
 					layout, plan.Made, plan.Dropped, err)
 			}
-			if err := w.in(func(ctx context.Context) error { return k.SetLayout(ctx, layout) }); err != nil {
+			if err := w.in(func(ctx context.Context) error { return k.SetLayout(ctx, layout, ChangeOptions{}) }); err != nil {
 				t.Fatalf("SetLayout(%v) = %v, want nil", layout, err)
 			}
 			if !w.write("n7", 3) {
@@ -34,7 +34,7 @@ func TestSetLayoutChangesTheLayoutOnAllMembers(t *testing.T) {
 				}
 			}
 		}
-		if err := w.places["n1"].keeper.SetLayout(w.t.Context(), "striped"); err == nil {
+		if err := w.places["n1"].keeper.SetLayout(w.t.Context(), "striped", ChangeOptions{}); err == nil {
 			t.Error("an unknown layout is accepted")
 		}
 	})

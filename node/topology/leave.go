@@ -16,7 +16,7 @@ import (
 // It fails with ErrLastMember if this is the only member, ErrNoRing if no ring is known, and kv.ErrFull if the
 // other members lack space. It also fails if the rebalance is canceled. If ctx is done, the error wraps
 // ctx.Err, and the node may still leave afterward.
-func (k *Keeper) Leave(ctx context.Context) error {
+func (k *Keeper) Leave(ctx context.Context, opts ChangeOptions) error {
 	if k.State() == nil {
 		return ErrNoRing
 	}
@@ -54,7 +54,7 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		if p.Record.Cancels != 0 { // It withdraws this node's join, which needs this node's veto.
 			err = k.propose(ctx, s, p.Record)
 		} else if !errors.Is(err, ErrLastMember) { // The proposer may know better than this node.
-			err = k.request(ctx, k.firstUp(), changeQuestion{Leave: k.cfg.Storage})
+			err = k.request(ctx, k.firstUp(), changeQuestion{Leave: k.cfg.Storage}, opts)
 		}
 		if err == nil {
 			removedFrom = s.Cluster()
@@ -93,9 +93,9 @@ func (k *Keeper) MayLeave() error {
 
 // CheckLeave runs the checks of [Keeper.MayLeave], and also returns kv.ErrFull if the other members lack space
 // for this node's data.
-func (k *Keeper) CheckLeave(ctx context.Context) error {
+func (k *Keeper) CheckLeave(ctx context.Context, opts ChangeOptions) error {
 	s := k.State()
-	if s == nil || k.leaving.Load() || IgnoresSpace(ctx) {
+	if s == nil || k.leaving.Load() || opts.IgnoreSpace {
 		return k.MayLeave()
 	}
 	p, err := k.plan(ctx, s, k.pool.View(), planner.Leave{Storage: k.cfg.Storage})

@@ -40,7 +40,7 @@ func TestLeavingMemberIsDrainedAndRejoinsOnlyWithAnEmptyStore(t *testing.T) {
 					}
 				}
 				k := w.places[leaver].keeper
-				if err := w.in(k.Leave); err != nil {
+				if err := w.in(func(ctx context.Context) error { return k.Leave(ctx, ChangeOptions{}) }); err != nil {
 					t.Fatal(err)
 				}
 				select {
@@ -77,7 +77,7 @@ func (w *world) endedRemoved(name string) bool { return errors.Is(w.ended(name),
 func TestLastMemberDoesNotLeave(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
-		if err := w.in(w.places["n1"].keeper.Leave); !errors.Is(err, ErrLastMember) {
+		if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Leave(ctx, ChangeOptions{}) }); !errors.Is(err, ErrLastMember) {
 			t.Errorf("Leave = %v, want ErrLastMember", err)
 		}
 		if w.places["n1"].facts.Leaving {
@@ -95,7 +95,7 @@ func TestNodeKilledWhileLeavingRejoinsWithAnEmptyStore(t *testing.T) {
 		ctx, cancel := context.WithCancel(w.t.Context())
 		go func() {
 			defer close(ended)
-			_ = leaving.Leave(ctx)
+			_ = leaving.Leave(ctx, ChangeOptions{})
 		}()
 		w.awaitThat("the leave to be under way", func() bool { return w.state("n1").Ring.Index("n2") < 0 })
 		cancel()
@@ -152,7 +152,7 @@ func TestLeaveDoesNotBeginWhileAMemberIsDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.kill("n3")
-		err := w.in(w.places["n1"].keeper.Leave)
+		err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Leave(ctx, ChangeOptions{}) })
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Leave = %v, want DeadlineExceeded", err)
 		}

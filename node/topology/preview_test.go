@@ -80,7 +80,7 @@ func (tr *previewTrial) startWaiting(name string) {
 // stall begins a rebalance that n1 never syncs.
 func (tr *previewTrial) stall() {
 	tr.places["n1"].data.blocks(true)
-	if err := tr.keeper().SetLayout(IgnoreSpace(tr.t.Context()), ring.Scattered); err != nil {
+	if err := tr.keeper().SetLayout(tr.t.Context(), ring.Scattered, ChangeOptions{IgnoreSpace: true}); err != nil {
 		tr.t.Fatal(err)
 	}
 	tr.pass(time.Second)
@@ -160,37 +160,37 @@ var previewTrials = map[string]func(tr *previewTrial){
 	"replicas": func(tr *previewTrial) {
 		tr.disturb(0)
 		replicas := 1 + tr.rnd.IntN(MaxReplicas+1)
-		tr.compare(Intent{Replicas: replicas}, func(ctx context.Context) error { return tr.keeper().SetReplicas(ctx, replicas) })
+		tr.compare(Intent{Replicas: replicas}, func(ctx context.Context) error { return tr.keeper().SetReplicas(ctx, replicas, ChangeOptions{}) })
 	},
 	"layout": func(tr *previewTrial) {
 		tr.disturb(0)
-		tr.compare(Intent{Layout: new(ring.Scattered)}, func(ctx context.Context) error { return tr.keeper().SetLayout(ctx, ring.Scattered) })
+		tr.compare(Intent{Layout: new(ring.Scattered)}, func(ctx context.Context) error { return tr.keeper().SetLayout(ctx, ring.Scattered, ChangeOptions{}) })
 	},
 	"leave": func(tr *previewTrial) {
 		tr.disturb(0)
 		tr.compare(Intent{Leave: true}, func(ctx context.Context) error {
-			if err := tr.keeper().CheckLeave(ctx); err != nil {
+			if err := tr.keeper().CheckLeave(ctx, ChangeOptions{}); err != nil {
 				return err
 			}
-			return tr.keeper().Leave(ctx)
+			return tr.keeper().Leave(ctx, ChangeOptions{})
 		})
 	},
 	"forget": func(tr *previewTrial) {
 		tr.disturb(1)
-		tr.compare(Intent{Forget: tr.last()}, func(ctx context.Context) error { return tr.keeper().Forget(ctx, tr.last(), false) })
+		tr.compare(Intent{Forget: tr.last()}, func(ctx context.Context) error { return tr.keeper().Forget(ctx, tr.last(), false, ChangeOptions{}) })
 	},
 	"force": func(tr *previewTrial) {
 		tr.disturb(2)
 		if tr.rnd.IntN(3) > 0 {
 			tr.startWaiting("new")
 		}
-		tr.compare(Intent{Forget: tr.last(), Force: true}, func(ctx context.Context) error { return tr.keeper().Forget(ctx, tr.last(), true) })
+		tr.compare(Intent{Forget: tr.last(), Force: true}, func(ctx context.Context) error { return tr.keeper().Forget(ctx, tr.last(), true, ChangeOptions{}) })
 	},
 	"replace": func(tr *previewTrial) {
 		tr.disturb(1)
 		tr.startWaiting("new")
 		tr.compare(Intent{Forget: tr.last(), Nodes: []NodeIntent{{Name: "new"}}}, func(ctx context.Context) error {
-			return tr.keeper().request(ctx, "n1", changeQuestion{Forget: tr.last(), Heir: tr.places["new"].storage})
+			return tr.keeper().request(ctx, "n1", changeQuestion{Forget: tr.last(), Heir: tr.places["new"].storage}, ChangeOptions{})
 		})
 	},
 	"join": func(tr *previewTrial) {

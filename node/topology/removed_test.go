@@ -12,7 +12,9 @@ import (
 // outlive makes n1, n2 and n3 forget a member that is down, and then admit n5. After that, no record names the member.
 func (w *world) outlive(name string) {
 	w.t.Helper()
-	if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, name, false) }); err != nil {
+	if err := w.in(func(ctx context.Context) error {
+		return w.places["n1"].keeper.Forget(ctx, name, false, ChangeOptions{})
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 	w.start("n5", false)

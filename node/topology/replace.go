@@ -167,7 +167,7 @@ func (k *Keeper) takePlaces(ctx context.Context) {
 func (k *Keeper) takePlace(ctx context.Context, name string) {
 	for failures := 0; ctx.Err() == nil; k.pause(ctx, &failures) {
 		s := k.State()
-		err := k.request(ctx, k.firstUp(), changeQuestion{Forget: name, Heir: k.cfg.Storage})
+		err := k.request(ctx, k.firstUp(), changeQuestion{Forget: name, Heir: k.cfg.Storage}, ChangeOptions{})
 		switch {
 		case err == nil:
 			k.logger.Info("replacing a member that is down", "member", name)

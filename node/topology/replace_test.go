@@ -228,7 +228,7 @@ func TestDrainingNodeReportsNoOutdatedAbsence(t *testing.T) {
 		draining := w.places[names[1]].keeper
 		w.kill(names[2])
 		w.awaitThat("the absence to be noticed", func() bool { return len(draining.Absent()) == 1 })
-		go func() { _ = draining.Leave(w.t.Context()) }()
+		go func() { _ = draining.Leave(w.t.Context(), ChangeOptions{}) }()
 		w.awaitThat("the drain to start", func() bool { return draining.State().Self < 0 })
 		w.restart(names[2])
 		w.pass(2 * time.Second)

@@ -14,11 +14,11 @@ const MaxReplicas = planner.MaxReplicas
 // SetReplicas changes the replication factor to a value from 1 to [MaxReplicas]. It returns once the new ring
 // is decided, and the data is copied or deleted afterward. The error is ErrNoRing, ErrBusy, ErrBlocked,
 // ErrTooFew, kv.ErrFull if the members lack space, or the error of ctx.
-func (k *Keeper) SetReplicas(ctx context.Context, replicas int) error {
+func (k *Keeper) SetReplicas(ctx context.Context, replicas int, opts ChangeOptions) error {
 	if k.State() == nil {
 		return ErrNoRing
 	}
-	return k.request(ctx, k.chooseProposer(), changeQuestion{Replicas: replicas})
+	return k.request(ctx, k.chooseProposer(), changeQuestion{Replicas: replicas}, opts)
 }
 
 // Plan describes the effect of changing the replication factor or the layout.

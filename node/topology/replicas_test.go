@@ -26,7 +26,9 @@ func TestSetReplicasThroughAnyMemberLosesNoWrite(t *testing.T) {
 				t.Errorf("PlanReplicas from %d to %d makes %d replicas and drops %d; want the new factor and a net change of %d",
 					before, replicas, plan.Made, plan.Dropped, (replicas-before)*worldPartitions)
 			}
-			if err := w.in(func(ctx context.Context) error { return w.places[by].keeper.SetReplicas(ctx, replicas) }); err != nil {
+			if err := w.in(func(ctx context.Context) error {
+				return w.places[by].keeper.SetReplicas(ctx, replicas, ChangeOptions{})
+			}); err != nil {
 				t.Fatalf("SetReplicas(%d) = %v, want nil", replicas, err)
 			}
 			if !w.write(names[(i+1)%7], 3) {
@@ -46,16 +48,16 @@ func TestSetReplicasIsRefusedOutOfRangeOrWhileAMemberIsDown(t *testing.T) {
 		k := w.places["n1"].keeper
 		version := k.State().Version()
 		for _, replicas := range []int{-1, 0, MaxReplicas + 1} {
-			if err := k.SetReplicas(t.Context(), replicas); err == nil || !strings.Contains(err.Error(), "want 1 to 7") {
+			if err := k.SetReplicas(t.Context(), replicas, ChangeOptions{}); err == nil || !strings.Contains(err.Error(), "want 1 to 7") {
 				t.Errorf("SetReplicas(%d) = %v, want an error that gives the range 1 to 7", replicas, err)
 			}
 		}
-		if err := k.SetReplicas(t.Context(), 3); err != nil {
+		if err := k.SetReplicas(t.Context(), 3, ChangeOptions{}); err != nil {
 			t.Errorf("SetReplicas with the current factor = %v, want nil", err)
 		}
 		w.kill("n3")
 		_, err := k.PlanReplicas(2)
-		for _, err := range []error{err, k.SetReplicas(t.Context(), 2)} {
+		for _, err := range []error{err, k.SetReplicas(t.Context(), 2, ChangeOptions{})} {
 			if !errors.Is(err, ErrBlocked) || !strings.Contains(err.Error(), "n3") {
 				t.Errorf("PlanReplicas or SetReplicas with n3 down = %v, want ErrBlocked that names n3", err)
 			}
@@ -75,13 +77,13 @@ func TestForgetDuringSetReplicasIsRefusedOnlyForOneReplica(t *testing.T) {
 				w.writeAll("n1")
 				k := w.places["n1"].keeper
 				w.breaks(func(from, _, question string) (time.Duration, bool) { return 0, from == "n2" && question == "compare" })
-				if err := w.in(func(ctx context.Context) error { return k.SetReplicas(ctx, replicas) }); err != nil {
+				if err := w.in(func(ctx context.Context) error { return k.SetReplicas(ctx, replicas, ChangeOptions{}) }); err != nil {
 					t.Fatal(err)
 				}
 				w.kill("n5")
 				w.breaks(nil)
 				w.pass(10 * time.Second)
-				if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n5", false) }); !errors.Is(err, want) {
+				if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n5", false, ChangeOptions{}) }); !errors.Is(err, want) {
 					t.Fatalf("Forget = %v, want %v", err, want)
 				}
 				names := []string{"n1", "n2", "n3", "n4"}

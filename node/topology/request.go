@@ -53,15 +53,15 @@ func (in *changeQuestion) intent() planner.Intent {
 
 // request asks the named member, which may be this node, to carry out a change. An empty name means that no
 // member is up, and results in ErrTooFew.
-func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) error {
+func (k *Keeper) request(ctx context.Context, name string, in changeQuestion, opts ChangeOptions) error {
 	switch name {
 	case k.cfg.Name:
-		return k.carryOut(ctx, in.intent())
+		return k.carryOut(ctx, in.intent(), opts)
 	case "":
 		return fmt.Errorf("%w: no member is up", ErrTooFew)
 	}
 	target, was := find(k.State(), in.Forget)
-	err := k.askChange(ctx, name, in)
+	err := k.askChange(ctx, name, in, opts)
 	if was && !k.State().countsOn(target.Storage) {
 		return nil // The removal succeeded, although the reply may be lost if it began a new generation.
 	}
@@ -69,9 +69,9 @@ func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) er
 }
 
 // askChange asks another member to make a change, and learns the result.
-func (k *Keeper) askChange(ctx context.Context, name string, in changeQuestion) error {
+func (k *Keeper) askChange(ctx context.Context, name string, in changeQuestion, opts ChangeOptions) error {
 	in.Knowledge = k.knowledge()
-	in.CheckSpace = !IgnoresSpace(ctx)
+	in.CheckSpace = !opts.IgnoreSpace
 	out, err := askNode(ctx, k, name, askChange, in)
 	if err != nil {
 		return fmt.Errorf("%s of %s: %w", askChange, name, err)
@@ -86,14 +86,11 @@ func (k *Keeper) answerChange(ctx context.Context, in changeQuestion) (refusal, 
 	if err := k.learn(ctx, &in.Knowledge); err != nil {
 		return refusal{}, err
 	}
-	if !in.CheckSpace {
-		ctx = IgnoreSpace(ctx)
-	}
-	return refuse(k.carryOut(ctx, in.intent())), nil
+	return refuse(k.carryOut(ctx, in.intent(), ChangeOptions{IgnoreSpace: !in.CheckSpace})), nil
 }
 
 // carryOut plans and proposes a requested change at a member. It plans again whenever another record is decided first.
-func (k *Keeper) carryOut(ctx context.Context, intent planner.Intent) error {
+func (k *Keeper) carryOut(ctx context.Context, intent planner.Intent, opts ChangeOptions) error {
 	var proposed planner.Proposal
 	err := k.proposeUntil(ctx, func(s *State) (ring.Record, error) {
 		p, err := k.plan(ctx, s, k.pool.View(), intent)
@@ -104,7 +101,7 @@ func (k *Keeper) carryOut(ctx context.Context, intent planner.Intent) error {
 			return ring.Record{}, err
 		case p.Empty():
 			return ring.Record{}, errNothing
-		case p.Refusal != nil && !IgnoresSpace(ctx):
+		case p.Refusal != nil && !opts.IgnoreSpace:
 			k.publishRejections(ctx, newRejectionNotice(s, &p))
 			return ring.Record{}, p.Refusal
 		}
@@ -115,7 +112,7 @@ func (k *Keeper) carryOut(ctx context.Context, intent planner.Intent) error {
 		logRisks(k.logger, &proposed)
 	}
 	if forget, ok := intent.(planner.Forget); ok && forget.NeedsGeneration(err) {
-		err = k.forceByFirst(ctx, forget.Name)
+		err = k.forceByFirst(ctx, forget.Name, opts)
 	}
 	return nameMember(intent, err)
 }

@@ -41,7 +41,7 @@ func simulateChurn(w *world, size, partitions int, outage time.Duration) {
 
 	leaver := f.retire()
 	k, left := f.places[leaver].keeper, make(chan error, 1)
-	go func() { left <- k.Leave(w.t.Context()) }()
+	go func() { left <- k.Leave(w.t.Context(), ChangeOptions{}) }()
 	f.converge("a leave", limit)
 	for began := time.Now(); len(left) == 0; f.second() {
 		if time.Since(began) > limit {

@@ -1,22 +1,16 @@
 package topology
 
 import (
-	"context"
-
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
-type ignoreSpaceKey struct{}
-
-// IgnoreSpace returns a context under which a requested change begins even if the members lack space for it.
-func IgnoreSpace(ctx context.Context) context.Context {
-	return context.WithValue(ctx, ignoreSpaceKey{}, true)
+// ChangeOptions modify a change that an operator requests.
+type ChangeOptions struct {
+	// IgnoreSpace begins the change even if the members lack space for it. Otherwise it fails with kv.ErrFull.
+	IgnoreSpace bool
 }
-
-// IgnoresSpace reports whether ctx comes from [IgnoreSpace].
-func IgnoresSpace(ctx context.Context) bool { return ctx.Value(ignoreSpaceKey{}) != nil }
 
 // logRisks logs the warnings of a change that was decided.
 func logRisks(logger hclog.Logger, p *planner.Proposal) {

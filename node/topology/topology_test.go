@@ -150,7 +150,9 @@ func TestMinorityChangesNothing(t *testing.T) {
 		w.start("n6", false)
 		w.kill("n5")
 		w.pass(20 * time.Second)
-		err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, "n5", false) })
+		err := w.in(func(ctx context.Context) error {
+			return w.places["n1"].keeper.Forget(ctx, "n5", false, ChangeOptions{})
+		})
 		if !errors.Is(err, ErrTooFew) {
 			t.Errorf("Forget on the smaller side = %v, want ErrTooFew", err)
 		}

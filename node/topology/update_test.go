@@ -87,7 +87,7 @@ func TestStateUpdatesProceedWhileEmptyingWaitsForARequest(t *testing.T) {
 		early.Release()
 		w.await(2, "n1", "n2")
 		left := make(chan error, 1)
-		go func() { left <- w.places["n2"].keeper.Leave(w.t.Context()) }()
+		go func() { left <- w.places["n2"].keeper.Leave(w.t.Context(), ChangeOptions{}) }()
 		w.pass(5 * time.Second) // shorter than the timeout of a change, so that it is not retried
 		if s := k.State(); s.Version() != 2 || len(w.places["n1"].data.emptied) > 0 {
 			t.Errorf("during the request, n1 knows ring %d and has emptied %v; want ring 2 and nothing",
@@ -150,7 +150,7 @@ func TestCleanupYieldsToAChangeThatNeedsItsPartitions(t *testing.T) {
 				w.start("n2", false)
 				w.await(2, "n1", "n2")
 				left := make(chan error, 1)
-				go func() { left <- w.places["n2"].keeper.Leave(w.t.Context()) }()
+				go func() { left <- w.places["n2"].keeper.Leave(w.t.Context(), ChangeOptions{}) }()
 				w.pass(5 * time.Second) // shorter than the timeout of a change, so that it is not retried
 				if waits {
 					k.deletion.release()
@@ -254,7 +254,7 @@ func TestRestartCompletesAVersionThatChangesNothing(t *testing.T) {
 					w.restart(name)
 				}
 				w.await(4, fourNames...)
-				if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 2) }); err != nil {
+				if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 2, ChangeOptions{}) }); err != nil {
 					t.Fatal(err)
 				}
 				w.await(4, fourNames...)

@@ -27,7 +27,7 @@ func TestLeaveAtAnyMomentOfAJoinKeepsTheMajority(t *testing.T) {
 					w.pass(after)
 					ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 					defer cancel()
-					if err := k.Leave(ctx); err != nil {
+					if err := k.Leave(ctx, ChangeOptions{}); err != nil {
 						w.t.Fatal(err)
 					}
 					w.kill("n2")
@@ -47,7 +47,7 @@ func TestNodeThatStopsAfterItsReplyJoinsOnlyAfterARestart(t *testing.T) {
 	for name, stop := range map[string]func(w *world, stopping *atomic.Bool){
 		"crash":    func(w *world, _ *atomic.Bool) { w.kill("n2") },
 		"shutdown": func(_ *world, stopping *atomic.Bool) { stopping.Store(true) },
-		"leave":    func(w *world, _ *atomic.Bool) { w.places["n2"].keeper.Leave(w.t.Context()) },
+		"leave":    func(w *world, _ *atomic.Bool) { w.places["n2"].keeper.Leave(w.t.Context(), ChangeOptions{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {

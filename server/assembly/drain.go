@@ -34,7 +34,7 @@ const (
 
 // drainable is the part of [node.Node] that draining uses.
 type drainable interface {
-	Leave(ctx context.Context) error
+	Leave(ctx context.Context, opts node.ChangeOptions) error
 	Left() <-chan struct{}
 	RequestExit(ctx context.Context) error
 	Status(ctx context.Context) (node.Status, error)
@@ -147,7 +147,7 @@ func requestLeave(ctx context.Context, n drainable) error {
 	if !majorityUp(ctx, n) {
 		return errNoMajority
 	}
-	return n.Leave(ctx)
+	return n.Leave(ctx, node.ChangeOptions{})
 }
 
 // majorityUp reports whether more than half of the members that hold partitions are up. A leaving node counts as up.

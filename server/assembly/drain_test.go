@@ -32,10 +32,10 @@ func (f *fakeDrainable) RequestExit(context.Context) error {
 	return nil
 }
 
-func (f *fakeDrainable) Leave(context.Context) error                 { return f.leave() }
-func (f *fakeDrainable) Left() <-chan struct{}                       { return f.left }
-func (f *fakeDrainable) Status(context.Context) (node.Status, error) { return f.status, nil }
-func (f *fakeDrainable) Stats() kv.Stats                             { return kv.Stats{Keys: 7, Bytes: 70} }
+func (f *fakeDrainable) Leave(context.Context, node.ChangeOptions) error { return f.leave() }
+func (f *fakeDrainable) Left() <-chan struct{}                           { return f.left }
+func (f *fakeDrainable) Status(context.Context) (node.Status, error)     { return f.status, nil }
+func (f *fakeDrainable) Stats() kv.Stats                                 { return kv.Stats{Keys: 7, Bytes: 70} }
 
 // members returns the status of a cluster whose members have the given states.
 func members(states ...string) node.Status {

@@ -124,7 +124,7 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 		if err := r.CheckWritable(ctx); err != nil {
 			return err
 		}
-		err = r.Self.Keeper.Forget(ctx, d.stuck, true)
+		err = r.Self.Keeper.Forget(ctx, d.stuck, true, topology.ChangeOptions{})
 	}
 	if err != nil {
 		return recovering(err.Error())
