@@ -78,7 +78,7 @@ func parseIntent(query url.Values) (in topology.Intent, err error) {
 		if err := setIntent(&in, query, name); err != nil {
 			return in, err
 		}
-		modifiesForget := name == "force" || name == "nodes" && query.Has("forget")
+		modifiesForget := name == "force" || (name == "nodes" && query.Has("forget"))
 		if !modifiesForget {
 			changes = append(changes, name)
 		}

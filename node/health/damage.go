@@ -303,7 +303,10 @@ func (v *View) damagedDisks(nodes []string) (out []Problem) {
 			continue
 		}
 		recent := slices.DeleteFunc(slices.Clone(d.Incidents), func(in damage.Incident) bool {
-			return !in.Whole && in.Repaired.IsZero() || !in.Repaired.IsZero() && v.Now.Sub(in.Repaired) > damageNotice
+			if in.Repaired.IsZero() {
+				return !in.Whole
+			}
+			return v.Now.Sub(in.Repaired) > damageNotice
 		})
 		if len(recent) == 0 {
 			continue

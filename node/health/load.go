@@ -76,7 +76,9 @@ func (all Loads) Warnings() (out []Problem) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		l := all[name]
-		if total := l.ExecutorRunning + l.LongRunning; l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
+		total := l.ExecutorRunning + l.LongRunning
+		hasBacklog := l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait
+		if l.Executor && (total >= saturatedRunning || hasBacklog) {
 			what := fmt.Sprintf("the transaction executor on %s is saturated", name)
 			switch {
 			case total < saturatedRunning/4:

@@ -113,8 +113,9 @@ func (v *View) rebalanceLeft() (left time.Duration) {
 	for _, name := range v.Change.WaitingFor {
 		st := v.Stats[name]
 		measured := st.Copying.Rebalance
-		hasAll := st.Coming == 0 || measured.Total > 0 && measured.Done == measured.Total
-		if st.To != v.Change.To || !hasAll && measured.Left == 0 {
+		hasCopiedAll := measured.Total > 0 && measured.Done == measured.Total
+		hasAll := st.Coming == 0 || hasCopiedAll
+		if st.To != v.Change.To || (!hasAll && measured.Left == 0) {
 			return 0
 		}
 		left = max(left, measured.Left)

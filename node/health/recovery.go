@@ -83,7 +83,7 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	}
 	var names []string
 	for _, seen := range view.Nodes() {
-		if q := stats[seen.Name].Quarantine; q == Held || q == Checking && s == nil {
+		if q := stats[seen.Name].Quarantine; q == Held || (q == Checking && s == nil) {
 			names = append(names, seen.Name)
 		} else if seen.Status == membership.Down && s == nil {
 			down = append(down, seen.Name)

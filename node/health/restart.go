@@ -18,7 +18,7 @@ import (
 func (v *View) mayBeRestarting(name string) bool {
 	gossip := v.Pool.Network()
 	_, met := v.Pool.Find(name)
-	return slices.Contains(gossip.Stopped, name) || gossip.Starting && !met
+	return slices.Contains(gossip.Stopped, name) || (gossip.Starting && !met)
 }
 
 // hasRecentShutdown reports whether some node is shutting down gracefully, or has just done so.

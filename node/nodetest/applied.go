@@ -13,7 +13,7 @@ func (s *store) reportApplied(entries []kv.Entry, done []kv.Applied, err error) 
 		return
 	}
 	for i := range entries {
-		if err == nil || done != nil && !done[i].Held.IsZero() {
+		if err == nil || (done != nil && !done[i].Held.IsZero()) {
 			s.applied(s.name, entries[i].Key)
 		}
 	}

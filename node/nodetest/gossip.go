@@ -98,7 +98,8 @@ func (g *gossip) hear(p *pool, group []string, now time.Time) {
 		if p.facts.Cluster == "" && other.facts.Cluster != "" { // Every node is a seed of every other node.
 			p.facts.Cluster = membership.Newcomer(other.facts.Cluster)
 		}
-		if seen == nil || seen.down || seen.node.NodeMeta != other.facts && g.dice.Float64() < gossipLuck {
+		notSeenUp := seen == nil || seen.down
+		if notSeenUp || (seen.node.NodeMeta != other.facts && g.dice.Float64() < gossipLuck) {
 			seen = &sighting{node: other.self()}
 			p.known[name] = seen
 		}

@@ -39,7 +39,14 @@ func (c *Cluster) hanging(name string) *hang {
 // pass blocks while the store hangs. It returns kv.ErrClosed if the process is killed meanwhile.
 func (s *store) pass(reads bool) error {
 	h := s.hanging()
-	if h == nil || reads && !h.reads || !reads && h.onlyValues {
+	if h == nil {
+		return nil
+	}
+	blocks := !h.onlyValues
+	if reads {
+		blocks = h.reads
+	}
+	if !blocks {
 		return nil
 	}
 	select {

@@ -47,7 +47,7 @@ func (g *gossip) join(name string, facts membership.NodeMeta, now time.Time) *po
 		g: g, name: name, facts: facts, started: now, opening: true,
 		known:   make(map[string]*sighting),
 		foreign: make(map[string]bool),
-		alone:   len(g.pools) == 0 || again && len(g.pools) == 1,
+		alone:   len(g.pools) == 0 || (again && len(g.pools) == 1),
 		watches: make(map[chan struct{}]struct{}),
 	}
 	g.pools[name] = p
@@ -89,7 +89,8 @@ func (p *pool) self() membership.Node {
 // joined reports whether the node has met another node or may proceed alone. The caller holds g.mu.
 func (p *pool) joined(now time.Time) bool {
 	may := p.facts.Founding || p.facts.Member || p.facts.Ring > 0
-	return p.met || p.alone || may && now.Sub(p.started) >= p.g.detect
+	hasWaitedEnough := may && now.Sub(p.started) >= p.g.detect
+	return p.met || p.alone || hasWaitedEnough
 }
 
 // seeds returns every node that was ever started, because each is a seed of all others. The boot ID is set only

@@ -223,7 +223,9 @@ func (s *store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if h := s.hanging(); s.dead || h != nil && h.reads || kv.Partition(key, 2) == 0 {
+	h := s.hanging()
+	readsHang := h != nil && h.reads
+	if s.dead || readsHang || kv.Partition(key, 2) == 0 {
 		return kv.Entry{}, false
 	}
 	e, err := s.Store.Get(context.Background(), key, dst)
@@ -260,7 +262,8 @@ func (s *store) applyBatch(ctx context.Context, entries []kv.Entry, done []kv.Ap
 	}
 	return s.unlessDead(false, func() error {
 		err := s.fail()
-		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && sizing.HeadroomAllowed(ctx)
+		fitsHeadroom := errors.Is(err, errOnlyHeadroom) && sizing.HeadroomAllowed(ctx)
+		exempt := errors.Is(err, errNoMarks) || fitsHeadroom
 		if err != nil && !exempt {
 			return err
 		}
@@ -347,7 +350,7 @@ func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	s.awaitSync()
 	defer s.awaitSync()
 	return s.unlessDead(false, func() error {
-		if err := s.fail(); errors.Is(err, ErrBrimful) || errors.Is(err, errNoMarks) && name == "marks" {
+		if err := s.fail(); errors.Is(err, ErrBrimful) || (errors.Is(err, errNoMarks) && name == "marks") {
 			return err
 		}
 		return s.Store.SaveMeta(ctx, name, data)

@@ -24,7 +24,7 @@ func (l Lane) onlyReads() bool { return l == Reads || l == ReplicaReads }
 
 // isBulk reports whether a call of the given size takes the bulk connection.
 func isBulk(call *Call, size int) bool {
-	return call.Bulk || size >= timelimit.LargeTransfer && call.Lane != Transactions
+	return call.Bulk || (size >= timelimit.LargeTransfer && call.Lane != Transactions)
 }
 
 // withhold replaces a result that has a large value with a marker, which tells the client to retry on the bulk

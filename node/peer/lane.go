@@ -202,7 +202,8 @@ func (l *lane) next(s *stream) (bytes int) {
 	if wasReserved {
 		l.reserved = nil
 	}
-	if s.role == mainConn || wasReserved && !s.retired || l.extraContinues(s, now) {
+	usesReservation := wasReserved && !s.retired
+	if s.role == mainConn || usesReservation || l.extraContinues(s, now) {
 		bytes = l.fillFrame(s, now)
 	}
 	l.dispatchInBackground(now)

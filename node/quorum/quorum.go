@@ -99,9 +99,11 @@ func Newest(answers []Answer, now int64) (at int, holders Mask) {
 	}
 	for i := range answers {
 		e := &answers[i].Entry
-		if at < 0 || e.Version == answers[at].Entry.Version && e.Deleted == answers[at].Entry.Deleted {
+		if at < 0 || sameWrite(e, &answers[at].Entry) {
 			holders = holders.With(answers[i].Replica)
 		}
 	}
 	return at, holders
 }
+
+func sameWrite(a, b *kv.Entry) bool { return a.Version == b.Version && a.Deleted == b.Deleted }

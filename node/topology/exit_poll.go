@@ -39,7 +39,7 @@ type exitVote struct {
 
 func (e *exitVoter) shuttingDown() bool {
 	stopping := e.keeper.cfg.Stopping
-	return e.exiting.Load() || stopping != nil && stopping()
+	return e.exiting.Load() || (stopping != nil && stopping())
 }
 
 func (e *exitVoter) answerVote(_ context.Context, in exitQuestion) (exitVote, error) {

@@ -32,7 +32,7 @@ type voter struct {
 }
 
 func (v voter) keepsStore() bool {
-	return v.persistent || v.presence == answered && !v.vote.Exiting
+	return v.persistent || (v.presence == answered && !v.vote.Exiting)
 }
 
 // stops reports whether the node is known to have exited, or to want to.
@@ -139,7 +139,7 @@ func (t exitTally) remover() (name string, found bool) {
 		return "", false
 	}
 	memberIsDown := slices.ContainsFunc(t.voters, func(v voter) bool { return v.presence != answered })
-	keepsPlace := memberIsDown || !t.state.Settled() && !t.othersAreStopping()
+	keepsPlace := memberIsDown || (!t.state.Settled() && !t.othersAreStopping())
 	if t.state.Self >= 0 && keepsPlace {
 		return "", false
 	}

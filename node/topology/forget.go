@@ -76,7 +76,7 @@ func (k *Keeper) Absent() map[uint64]Absence {
 func (d *driver) watchDown(s *State, v *survey) {
 	now := time.Now()
 	// The timers restart after an outage, because its members tend to return one shortly after another.
-	if d.counted.IsZero() || !v.Intact() && !v.Routine() {
+	if d.counted.IsZero() || (!v.Intact() && !v.Routine()) {
 		d.counted = now
 	}
 	before := d.Absent()

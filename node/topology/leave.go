@@ -59,7 +59,8 @@ func (k *Keeper) Leave(ctx context.Context, opts ChangeOptions) error {
 		if err == nil {
 			removedFrom = s.Cluster()
 		}
-		if errors.Is(err, ErrLastMember) || errors.Is(err, kv.ErrFull) || err != nil && ctx.Err() != nil {
+		gaveUp := err != nil && ctx.Err() != nil
+		if errors.Is(err, ErrLastMember) || errors.Is(err, kv.ErrFull) || gaveUp {
 			return k.stay(err, ctx.Err())
 		}
 		k.complain("cannot leave the cluster yet", err)

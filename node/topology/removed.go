@@ -49,7 +49,8 @@ func (h *hardState) isForceRemovedBy(records []ring.Record) bool {
 		return false
 	}
 	at := slices.IndexFunc(records, func(r ring.Record) bool {
-		return ringrules.Forgotten(&r)(h.Storage) || r.Version > h.hi() && !ringrules.Mentions(&r, h.Storage)
+		omitsThisNode := r.Version > h.hi() && !ringrules.Mentions(&r, h.Storage)
+		return ringrules.Forgotten(&r)(h.Storage) || omitsThisNode
 	})
 	return at >= 0 && records[at].Cluster != h.newest().Cluster
 }

@@ -57,7 +57,8 @@ func (d *driver) updateQueue(s *State, v *survey, absent map[uint64]Absence) {
 	if v.Routine() {
 		away = slices.DeleteFunc(away, func(m ring.Member) bool { return time.Since(absent[m.Storage].Since) < d.cfg.ReplaceAfter })
 	}
-	if d.cfg.ReplaceAfter == 0 || len(away) == 0 || s.Settled() && len(q.New) == 0 {
+	noReplacement := s.Settled() && len(q.New) == 0
+	if d.cfg.ReplaceAfter == 0 || len(away) == 0 || noReplacement {
 		d.queue.Store(nil)
 		return
 	}

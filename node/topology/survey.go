@@ -20,11 +20,19 @@ type survey struct {
 // nil if no ring is known.
 func (d *driver) survey(s *State, view *membership.View) *survey {
 	v := d.surveyed
-	if v == nil || v.view != view || s != nil && (v.oldest != s.Live[0] || v.newest != s.Ring) {
+	if v == nil || !v.isOf(s, view) {
 		d.surveyed = d.newSurvey(s, view)
 		d.contacts.forget(view)
 	}
 	return d.surveyed
+}
+
+// isOf reports whether the survey was made from a gossip view and from the rings of s, which may be nil.
+func (v *survey) isOf(s *State, view *membership.View) bool {
+	if v.view != view {
+		return false
+	}
+	return s == nil || (v.oldest == s.Live[0] && v.newest == s.Ring)
 }
 
 func (d *driver) newSurvey(s *State, view *membership.View) *survey {

@@ -79,7 +79,11 @@ func (t *LargeKeys) Largest(ctx context.Context, prefix []byte, limit int) (keys
 	go func() { // a read from a stuck disk ignores ctx
 		defer cancel()
 		for _, c := range t.candidates(search) {
-			if ctx.Err() != nil || len(found) >= limit && (limit <= 0 || c.size <= found[limit-1].Bytes) {
+			if ctx.Err() != nil {
+				return
+			}
+			tooSmall := len(found) >= limit && (limit <= 0 || c.size <= found[limit-1].Bytes)
+			if tooSmall {
 				return
 			}
 			if key, ok := t.verify(ctx, search, c); ok {

@@ -153,7 +153,7 @@ func (x *exchange) walkOne(ctx context.Context, d *difference) {
 func (x *exchange) finish(ctx context.Context, partition int) {
 	x.failing = 0
 	x.walked = append(x.walked, partition)
-	if len(x.walked) >= maxWalked || x.toA.idle() && x.toB.idle() {
+	if len(x.walked) >= maxWalked || (x.toA.idle() && x.toB.idle()) {
 		x.settle(ctx)
 	}
 	x.countCompared()
@@ -204,7 +204,8 @@ func (x *exchange) fail(err error, partitions ...int) {
 
 // mustStop reports whether the exchange must be aborted, because of repeated failures or because ctx is done.
 func (x *exchange) mustStop(ctx context.Context) bool {
-	return x.failing >= maxFailures || x.toA.closed() && x.toB.closed() || ctx.Err() != nil
+	bothClosed := x.toA.closed() && x.toB.closed()
+	return x.failing >= maxFailures || bothClosed || ctx.Err() != nil
 }
 
 // abandon marks a partly compared partition as not done. It returns only the error of ctx, because any other

@@ -48,7 +48,7 @@ func newStream(x *exchange, src, dst Replica) *stream {
 }
 
 // idle reports whether the stream has no buffered keys or entries.
-func (s *stream) idle() bool { return s == nil || len(s.keys) == 0 && len(s.batch) == 0 }
+func (s *stream) idle() bool { return s == nil || (len(s.keys) == 0 && len(s.batch) == 0) }
 
 // closed reports whether the stream is nil, or has given up after repeated failures.
 func (s *stream) closed() bool {
@@ -81,7 +81,8 @@ func (s *stream) offer(ctx context.Context, partition int, e *kv.Entry) {
 		return
 	}
 	size := sizeOf(e)
-	if len(s.batch) >= batchEntries || len(s.batch) > 0 && s.bytes+size > batchBytes {
+	wouldOverflow := len(s.batch) > 0 && s.bytes+size > batchBytes
+	if len(s.batch) >= batchEntries || wouldOverflow {
 		s.apply(ctx)
 	}
 	s.batch = append(s.batch, *e)

@@ -156,7 +156,8 @@ func (c *cursor) load(ctx context.Context) error {
 	size := 0
 	for i := range page {
 		key := page[i].Key
-		if bytes.Compare(key, c.from) < 0 || c.last != nil && bytes.Compare(key, c.last) <= 0 {
+		outOfOrder := c.last != nil && bytes.Compare(key, c.last) <= 0
+		if bytes.Compare(key, c.from) < 0 || outOfOrder {
 			return errListing
 		}
 		c.last = key

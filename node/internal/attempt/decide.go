@@ -85,7 +85,9 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 			for id := range r.Outcomes {
 				e.byTicket[id] = v
 			}
-			passed = passed || r.Stored && r.Version.Compare(barrier) >= 0
+			if r.Stored && r.Version.Compare(barrier) >= 0 {
+				passed = true
+			}
 		}
 		if passed && w.Span > w.Elapsed && !barrier.IsZero() {
 			sealed = sealed.With(i)
@@ -98,7 +100,8 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 	for _, v := range e.versions {
 		v.certain = v.certain || quorums.Reached(v.stored)
 		missed := synthetic(ceiling) && v.Version.Compare(ceiling) > 0 && v.Version.Compare(barrier) <= 0
-		if missed && (v.certain || e.closed && sealed&^v.stored == 0) {
+		onAllSealed := e.closed && sealed&^v.stored == 0
+		if missed && (v.certain || onAllSealed) {
 			ceiling = v.Version // the next write found no entry because this one had been purged
 		}
 		v.possible = v.Version.Compare(ceiling) <= 0 && (v.certain || v.possible || e.anyMajority(v.offered|^sealed))
@@ -132,7 +135,7 @@ func (e *Evidence) anyMajority(replicas quorum.Mask) bool {
 func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 	ticket, _ := TicketOf(op)
 	own := e.byTicket[ticket.ID]
-	if own != nil && (own.certain || own.possible && e.overwritten(own, op, ticket)) {
+	if own != nil && e.tookEffect(own, op, ticket) {
 		if result, ok := own.result(op, ticket.ID); ok {
 			return Applied, result
 		}
@@ -144,11 +147,18 @@ func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 	}
 	// A version without a trace may be this write, or be derived from it.
 	if !e.closed || slices.ContainsFunc(e.versions, func(v *version) bool {
-		return v.possible && (v == own || v.Kind == Copy && !v.prior && !synthetic(v.Version) && v.Version.Compare(lowest) >= 0)
+		untraced := v.Kind == Copy && !v.prior && !synthetic(v.Version)
+		mayBeDerived := untraced && v.Version.Compare(lowest) >= 0
+		return v.possible && (v == own || mayBeDerived)
 	}) {
 		return Unknown, kv.Result{}
 	}
 	return NotApplied, kv.Result{}
+}
+
+// tookEffect reports whether a write is certain, or may count as applied because it was overwritten.
+func (e *Evidence) tookEffect(own *version, op *kv.Op, ticket Ticket) bool {
+	return own.certain || (own.possible && e.overwritten(own, op, ticket))
 }
 
 // overwritten reports whether a plain write can count as applied whether or not a majority stored

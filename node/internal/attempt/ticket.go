@@ -62,5 +62,5 @@ func TicketOf(op *kv.Op) (Ticket, bool) {
 // Allows reports whether an operation may be written with a version.
 func Allows(op *kv.Op, v kv.Version) bool {
 	t, ok := TicketOf(op)
-	return !ok || t.Floor <= v.Time && v.Time < t.Limit
+	return !ok || (t.Floor <= v.Time && v.Time < t.Limit)
 }

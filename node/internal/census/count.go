@@ -103,7 +103,7 @@ type count struct {
 // fromTallies returns a partition's own tallies, unless they are unknown or the budget allows for better ones.
 func (n *count) fromTallies(ctx context.Context, index int) (Tallies, error) {
 	tallies, a := n.partitions[index].talliesAt(n.now)
-	if a == exact || a == estimated && n.budget <= 0 {
+	if a == exact || (a == estimated && n.budget <= 0) {
 		return tallies, nil
 	}
 	return n.fromScan(ctx, index)

@@ -59,7 +59,7 @@ func contended(err error) error { return fmt.Errorf("%w: %w", attempt.ErrContend
 // which a failed write was sent, and attempt.ErrContended.
 func redactFailure(op *kv.Op, r *kv.Result) {
 	hasTicket := op.Tag != nil
-	if Final(r.Err) || hasTicket && UnknownOutcome(r.Err) {
+	if Final(r.Err) || (hasTicket && UnknownOutcome(r.Err)) {
 		return
 	}
 	r.Entry = kv.Entry{}

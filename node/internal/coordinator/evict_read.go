@@ -76,7 +76,7 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	key := p.ops[i].Key
 	plan := &p.plans[i]
 	verdict := c.Eviction.Verdict(key, plan, answers)
-	worthWaiting := verdict == evict.Unknown || verdict == evict.Expendable && !slices.ContainsFunc(plan.Members, c.Transport.lags)
+	worthWaiting := verdict == evict.Unknown || (verdict == evict.Expendable && !slices.ContainsFunc(plan.Members, c.Transport.lags))
 	if worthWaiting && !p.waited {
 		p.waited = true
 		p.awaitStragglers(ctx)

@@ -230,7 +230,7 @@ func (q *groupQueue) gather(now time.Time) *group {
 	var g *group
 	blocked := q.busy
 	q.waiting = slices.DeleteFunc(q.waiting, func(qc *queuedCall) bool {
-		if blocked.hasAny(qc.stripes) || g != nil && !g.accepts(qc) {
+		if blocked.hasAny(qc.stripes) || (g != nil && !g.accepts(qc)) {
 			blocked.addAll(qc.stripes)
 			return false
 		}

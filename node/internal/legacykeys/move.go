@@ -159,7 +159,8 @@ func (m *Mover) withoutMoved(ctx context.Context, keys []kv.Ref) ([]kv.Ref, erro
 		legacy[binary.BigEndian.Uint64(rest)] = true
 	}
 	return slices.DeleteFunc(keys, func(key kv.Ref) bool {
-		return bytes.Equal(key.Key, record.Key) || namespace.Escaped(key.Key) && !legacy[digest(key)]
+		needsNoMove := namespace.Escaped(key.Key) && !legacy[digest(key)]
+		return bytes.Equal(key.Key, record.Key) || needsNoMove
 	}), result.Err
 }
 
@@ -190,7 +191,8 @@ func (m *Mover) move(ctx context.Context, key kv.Ref, namespaces bool) error {
 	if namespaces {
 		put.Version = kv.Version{} // the last backup lacks the key, and an incremental one would miss an old version
 	}
-	if from.Entry.Version.Compare(to.Entry.Version) > 0 || to.Err != nil && !namespaces {
+	isNewer := from.Entry.Version.Compare(to.Entry.Version) > 0
+	if isNewer || (to.Err != nil && !namespaces) {
 		if err := m.Do(ctx, put).Err; err != nil {
 			return err
 		}

@@ -103,7 +103,9 @@ func (h *scanAnswers) enough() error {
 func (h *scanAnswers) awaitsValues() bool {
 	anyRunning := false
 	for member, role := range h.plan.roles {
-		anyRunning = anyRunning || role == asked && !h.hasEnded[member]
+		if role == asked && !h.hasEnded[member] {
+			anyRunning = true
+		}
 	}
 	if !h.plan.valuesOnce || !anyRunning {
 		return false

@@ -27,7 +27,8 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 	if slices.ContainsFunc(ls.Self.Pool.View().Nodes(), func(m membership.Node) bool { return m.Eviction != 0 }) {
 		doubtBelow = math.MaxUint64
 	}
-	if got.s.Read.Copies() == 1 || doubtBelow == 0 && !l.Expiring {
+	nothingInDoubt := doubtBelow == 0 && !l.Expiring
+	if got.s.Read.Copies() == 1 || nothingInDoubt {
 		return nil
 	}
 	holders := make(map[string]int, len(entries))
@@ -71,7 +72,8 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 // checkDeletions returns ErrSince if a listing of changes may have missed a deletion. Thresholds only
 // rise, so a check after the last page covers all of them. The first page is checked to fail early.
 func (ls *Lister) checkDeletions(ctx context.Context, req *ListRequest, page *Page) error {
-	if !req.listsChanges() || req.Cursor != "" && !page.Complete {
+	isMiddlePage := req.Cursor != "" && !page.Complete
+	if !req.listsChanges() || isMiddlePage {
 		return nil
 	}
 	cluster, err := ls.Retention.Cluster(ctx)

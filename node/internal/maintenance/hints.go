@@ -44,7 +44,7 @@ func (m *Maintenance) loadHints(ctx context.Context) error {
 	}
 	m.hinted = had
 	if files, err := os.ReadDir(m.cfg.OldHints); err == nil {
-		had = known && had || len(files) > 0
+		had = (known && had) || len(files) > 0
 		_ = os.RemoveAll(m.cfg.OldHints) // If this fails, the next process tries again.
 	}
 	var lost time.Time

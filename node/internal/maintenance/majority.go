@@ -130,7 +130,10 @@ func (c *collection) purge(ctx context.Context, marked replicaSets) error {
 	collected := slices.Collect(maps.Keys(marked))
 	// The comparison has trusted the digests, which do not show what was changed outside the node.
 	c.confirm(ctx, marked, func(held *kv.Result, tombstone kv.Version) bool {
-		return confirms(held, tombstone) || failure([]kv.Result{*held}) == nil && replica.Missing(&held.Entry)
+		if confirms(held, tombstone) {
+			return true
+		}
+		return failure([]kv.Result{*held}) == nil && replica.Missing(&held.Entry)
 	})
 	var everywhere []int
 	some := replicaSets{}

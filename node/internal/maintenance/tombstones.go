@@ -132,7 +132,8 @@ func (c *collection) replicas(p int) (to topology.ReplicaPlan, up quorum.Mask, l
 			up = up.With(at)
 		}
 	}
-	return to, up, up.Count() == len(to.Members)-1 || c.partial && to.Write.Reached(up.With(to.Self))
+	allUp := up.Count() == len(to.Members)-1
+	return to, up, allUp || (c.partial && to.Write.Reached(up.With(to.Self)))
 }
 
 // all reports whether a set has all the other replicas of a partition.

@@ -89,7 +89,8 @@ func (c copier) local(incoming bool) *replica.Local {
 
 // lostReplicas reports whether any entry may be the last copy of an acknowledged write.
 func (c copier) lostReplicas(s *topology.State) bool {
-	return lostReplicas(s) || c.refill != nil && c.refill.mode == RefillRemains
+	refillsRemains := c.refill != nil && c.refill.mode == RefillRemains
+	return lostReplicas(s) || refillsRemains
 }
 
 // copyAll compares each partition with enough sources, and takes over their floors, thresholds and marks. After an

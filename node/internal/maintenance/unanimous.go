@@ -78,7 +78,9 @@ func (c *collection) purgeUnanimous(ctx context.Context, sets replicaSets) error
 // confirms reports whether a replica's answer shows that it holds a tombstone or has evicted it.
 func confirms(held *kv.Result, tombstone kv.Version) bool {
 	v := held.Entry.Version
-	return held.Err == nil && v == tombstone || evict.IsFloor(v) && v.Time >= tombstone.Time
+	holdsTombstone := held.Err == nil && v == tombstone
+	floorCoversIt := evict.IsFloor(v) && v.Time >= tombstone.Time
+	return holdsTombstone || floorCoversIt
 }
 
 // purgeEverywhere purges the batch's tombstones of partitions on all their replicas.

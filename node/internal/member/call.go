@@ -173,7 +173,10 @@ func EveryQuorumOf(s *topology.State, write bool, covers func(storage uint64, pa
 				answered = answered.With(at)
 			}
 		}
-		if err != nil || (answered&plan.Read.Of).Count() < plan.Read.Need || write && !plan.Write.Reached(answered) {
+		if err != nil || (answered&plan.Read.Of).Count() < plan.Read.Need {
+			return false
+		}
+		if write && !plan.Write.Reached(answered) {
 			return false
 		}
 	}

@@ -94,8 +94,9 @@ func (l *link) prove(now time.Time) {
 
 func (l *link) isDue(now time.Time) bool {
 	mayRun := l.node.Status != membership.Down || now.Sub(l.running) < proofAge
-	suspicious := l.series.failed() && mayRun || now.Sub(l.series.lastMissed) < proofAge
-	return l.wanted || suspicious && now.Sub(l.began) >= recheckEvery
+	missedRecently := now.Sub(l.series.lastMissed) < proofAge
+	suspicious := (l.series.failed() && mayRun) || missedRecently
+	return l.wanted || (suspicious && now.Sub(l.began) >= recheckEvery)
 }
 
 // begin returns the next check, which the caller must end.

@@ -175,7 +175,8 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 	out.Full = full != nil
 	out.OmittedKeyIndex = derived.OmittedKeyIndex(m.Store)
 	hindrance := m.Self.Keeper.Hindrance()
-	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)
+	hinderedByOwnStore := full != nil && errors.Is(hindrance, kv.ErrFull)
+	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || hinderedByOwnStore
 	unwritable := m.Clock.Full()
 	out.Unwritable = unwritable != nil
 	switch lacking := cmp.Or(unwritable, m.Lacking()); {

@@ -55,14 +55,14 @@ func (ns Nodes) IsUp(m ring.Member) bool {
 }
 
 func (ns Nodes) runs(n *membership.Node, m ring.Member) bool {
-	return m.Storage == ns.Storage || Up(*n) && n.Storage == m.Storage
+	return m.Storage == ns.Storage || (Up(*n) && n.Storage == m.Storage)
 }
 
 // MayBeUp reports whether a member is up, or is missing from gossip only because a generation has just begun. A repeated
 // command must not take it for down: the other members are missing too, and would be removed with it.
 func (ns Nodes) MayBeUp(m ring.Member) bool {
 	_, known := ns.View.Find(m.Name)
-	return ns.IsUp(m) || ns.Regrouping && !known
+	return ns.IsUp(m) || (ns.Regrouping && !known)
 }
 
 // MajorityUp reports whether enough members of a version are up to decide on the next one.

@@ -72,7 +72,7 @@ func (c *cluster) place(change Change) (Proposal, error) {
 	}
 	record.Ungrouped = slices.Concat(record.Ungrouped, namesOf(joining))
 	ungrouped, err := c.forecast(record)
-	if err != nil || ungrouped.Shortage() != nil && grouped.Shortage() == nil {
+	if err != nil || (ungrouped.Shortage() != nil && grouped.Shortage() == nil) {
 		return grouped, err
 	}
 	ungrouped.Warnings = append(ungrouped.Warnings, "new members join ungrouped, because of low space on "+

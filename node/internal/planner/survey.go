@@ -47,7 +47,10 @@ func (v *Survey) Intact() bool { return v.Majority() && len(v.needed) == 0 }
 // intact, the removal could not complete, and the removed member may be the one that returns. A large
 // cluster often lacks a quorum of some partition, so there only the member's own partitions count.
 func (v *Survey) Removable(storage uint64) bool {
-	return v.Intact() || v.Routine() && v.Majority() && !v.needed[storage]
+	if v.Intact() {
+		return true
+	}
+	return v.Routine() && v.Majority() && !v.needed[storage]
 }
 
 func (c *cluster) survey() *Survey {

@@ -90,7 +90,8 @@ func (r *Manager) backfill(ctx context.Context, s *topology.State) error {
 	}
 	shared := map[uint64][]int{}
 	for _, m := range member.Active(s) {
-		if m.Storage == r.Self.ID || skipped != nil && slices.Contains(*skipped, m.Name) {
+		isSkipped := skipped != nil && slices.Contains(*skipped, m.Name)
+		if m.Storage == r.Self.ID || isSkipped {
 			continue
 		}
 		for p := range r.Partitions {

@@ -144,7 +144,8 @@ func (r *Manager) Quarantined() bool { return r.quarantine != nil }
 // Load quarantines the store if necessary. The ring state has been loaded.
 func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
 	s := r.Self.Keeper.State()
-	if meta == nil || s != nil && (s.Own() != topology.Progress{} || s.Member(r.Self.ID) != nil) {
+	hasJoined := s != nil && (s.Own() != topology.Progress{} || s.Member(r.Self.ID) != nil)
+	if meta == nil || hasJoined {
 		return nil
 	}
 	q := new(quarantine)
@@ -157,7 +158,7 @@ func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
 	}
 	empty, err := isEmpty(ctx, r.Store, r.Partitions)
 	q.empty = empty && !r.hasSetAside()
-	if err != nil || q.empty && q.Former == nil {
+	if err != nil || (q.empty && q.Former == nil) {
 		return err
 	}
 	r.quarantine = q
@@ -255,7 +256,8 @@ func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 		return topology.HoldLeftovers
 	}
 	oldCopy := r.oldCopy()
-	own := q.Cluster == s.Cluster() || q.Cluster == "" && slices.Contains(member.Names(s), r.Self.Name)
+	matchesByName := q.Cluster == "" && slices.Contains(member.Names(s), r.Self.Name)
+	own := q.Cluster == s.Cluster() || matchesByName
 	if (own || q.empty) && s.Intact(func(m *ring.Member) bool {
 		st, answered := stats[m.Name]
 		serves := up(m) && answered && st.Trouble == "" && st.Waits == ""

@@ -63,7 +63,7 @@ func (s *flushSearch) partition(ctx context.Context, p int, visit func(*kv.Entry
 	for _, key := range s.located.byPartition[p] {
 		var found *kv.Entry
 		err := s.index.Lookup(ctx, key, false, func(e *kv.Entry, _ int) { found = &kv.Entry{Key: key, Version: e.Version} })
-		if err != nil || found != nil && !visit(found) {
+		if err != nil || (found != nil && !visit(found)) {
 			return err
 		}
 	}

@@ -81,7 +81,7 @@ func (b *futureBound) raise(ctx context.Context, at uint64) error {
 // permits reports whether a version may be stored although raise has failed with err. A full disk must accept deletes
 // with the timestamps that the clock follows, such as those of a restarted peer, which are a few seconds ahead.
 func (b *futureBound) permits(at uint64, err error) bool {
-	return b.covers(at) || errors.Is(err, kv.ErrFull) && at <= b.hlc.Last()
+	return b.covers(at) || (errors.Is(err, kv.ErrFull) && at <= b.hlc.Last())
 }
 
 // coverAll raises the bound for entries. None may be stored if it fails.

@@ -43,7 +43,7 @@ func (r *Replica) loadMarks(ctx context.Context, cfg *Config) error {
 		return nil
 	}
 	saved, err := m.meta.LoadMeta(ctx, marksName)
-	if errors.Is(err, kv.ErrNotFound) || err == nil && len(saved) == 0 {
+	if errors.Is(err, kv.ErrNotFound) || (err == nil && len(saved) == 0) {
 		return nil
 	}
 	if err != nil {
@@ -51,7 +51,8 @@ func (r *Replica) loadMarks(ctx context.Context, cfg *Config) error {
 	}
 	for p := range m.of {
 		mark, size := binary.Uvarint(saved)
-		if size <= 0 || p == len(m.of)-1 && size != len(saved) {
+		hasExcess := p == len(m.of)-1 && size != len(saved)
+		if size <= 0 || hasExcess {
 			return fmt.Errorf("load the collection marks: %w: they do not match %d partitions", kv.ErrCorrupt, len(m.of))
 		}
 		m.set(p, mark, mark)

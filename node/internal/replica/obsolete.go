@@ -77,7 +77,7 @@ func (r *Replica) removedBelow(key []byte) uint64 {
 // the saved one. before is the value of marks.changes from before the read. addMark returns false if the mark has
 // changed since, in which case the read must be repeated.
 func (r *Replica) addMark(op *kv.Op, result *kv.Result, before uint64) bool {
-	if r.marks.highest.Load() == 0 || result.Err != nil && !errors.Is(result.Err, kv.ErrNotFound) || r.Disabled == gcrule.Outrank {
+	if r.marks.highest.Load() == 0 || readFailed(result) || r.Disabled == gcrule.Outrank {
 		result.Receipt.Ring = 0
 		return true
 	}
@@ -111,4 +111,9 @@ func (r *Replica) discard(ctx context.Context, purger kv.Purger, refs []kv.Ref) 
 		r.census.WrittenKey(kv.Partition(ref.Key, r.partitions), ref.Key)
 	}
 	return err
+}
+
+// readFailed reports whether a read has neither found its key nor shown that it is missing.
+func readFailed(result *kv.Result) bool {
+	return result.Err != nil && !errors.Is(result.Err, kv.ErrNotFound)
 }

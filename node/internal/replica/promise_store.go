@@ -62,7 +62,7 @@ func loadPromises(ctx context.Context, meta kv.Metadata, now time.Time) (*Promis
 // single is true if some promises must be saved individually, in the list. Concurrent calls share a write, and
 // most calls need none.
 func (p *Promises) save(ctx context.Context, covered uint64, single bool) error {
-	if p.meta == nil || !single && covered < p.ceiling.Load() {
+	if p.meta == nil || (!single && covered < p.ceiling.Load()) {
 		return nil
 	}
 	wanted := p.given()
@@ -81,7 +81,8 @@ func (p *Promises) save(ctx context.Context, covered uint64, single bool) error 
 		}
 		p.ceiling.Store(ceiling)
 	}
-	if p.saved >= wanted || !single && !p.listed && !p.paged {
+	needsList := single || p.listed || p.paged
+	if p.saved >= wanted || !needsList {
 		return nil
 	}
 	return p.saveList(ctx)

@@ -254,7 +254,8 @@ func (c *collector) skipsFlushed(e *kv.Entry) bool {
 func (c *collector) visit(partition int, e *kv.Entry, size int) bool {
 	exhausted := c.examined >= c.req.Limit || c.skipped > maxSkipped
 	withEntry := c.size.plus(c.values.sizeOf(partition, e.Key, size))
-	if exhausted || c.size.sent > 0 && withEntry.exceeds(c.values.limit) {
+	wouldOverflow := c.size.sent > 0 && withEntry.exceeds(c.values.limit)
+	if exhausted || wouldOverflow {
 		c.stop(partition, e.Key)
 		return false
 	}

@@ -78,7 +78,8 @@ func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
 	if errors.Is(err, kv.ErrUnavailable) {
 		d.cause.Store(&err)
 	}
-	if errors.Is(err, kv.ErrUnavailable) || err != nil && ctx.Err() != nil {
+	gaveUp := err != nil && ctx.Err() != nil
+	if errors.Is(err, kv.ErrUnavailable) || gaveUp {
 		return err // These errors do not show that the store is responding.
 	}
 	if d.Silent() > Patience {

@@ -54,7 +54,9 @@ type report struct {
 
 // improvesOn reports whether the store has gained space since an earlier report.
 func (r report) improvesOn(earlier report) bool {
-	return earlier.Full && !r.Full || earlier.Low && !r.Low
+	noLongerFull := earlier.Full && !r.Full
+	noLongerLow := earlier.Low && !r.Low
+	return noLongerFull || noLongerLow
 }
 
 // Config holds a Tracker's collaborators.
@@ -175,7 +177,8 @@ func (t *Tracker) Run(ctx context.Context) error {
 			t.cfg.Freed()
 		}
 		changed := now.Low != last.Low || now.Full != last.Full || now.Crowded != last.Crowded
-		if changed || now.Low && time.Since(announced) >= announceEvery {
+		needsRenewal := now.Low && time.Since(announced) >= announceEvery
+		if changed || needsRenewal {
 			t.announce(ctx, now)
 			announced = time.Now()
 		}

@@ -110,7 +110,9 @@ func (w *Witness) Receive(name string, from uint64, text string) error {
 	}
 	if w.record.History.contains(n.yours) {
 		w.checked[from] = n.yours
-		w.vouched = w.vouched || n.firsthand && n.yours.run != w.run
+		if n.firsthand && n.yours.run != w.run {
+			w.vouched = true
+		}
 	} else {
 		w.noteRollback(name, n)
 	}

@@ -58,7 +58,7 @@ func (s *Sentinel) announce(l Listener) {
 	isolated := !s.isolatedAt.IsZero()
 	lostMajority := isolated && !s.announced.isolated
 	s.announced.isolated = isolated
-	demoted := s.lostClients() || lostMajority && s.hasSlot()
+	demoted := s.lostClients() || (lostMajority && s.hasSlot())
 	switches := s.takeSwitches(now)
 	peerEvents := s.takePeerEvents(now)
 	var masters []Master

@@ -42,11 +42,19 @@ func (s *state) message(now time.Time) *message {
 	return m
 }
 
+// isAfter reports whether b is a later heartbeat than old. Sequence numbers begin again at a restart.
+func (b beat) isAfter(old beat) bool {
+	if b.Boot == old.Boot {
+		return b.Seq > old.Seq
+	}
+	return b.heard.After(old.heard)
+}
+
 func (s *state) merge(m *message, now time.Time) {
 	for node, b := range m.Beats {
 		old := s.beats[node]
 		b.heard = now.Add(-max(0, b.Age))
-		if node != s.self && (b.Boot == old.Boot && b.Seq > old.Seq || b.Boot != old.Boot && b.heard.After(old.heard)) {
+		if node != s.self && b.isAfter(old) {
 			s.beats[node] = b
 			s.renew(node, old.heard) // a transfer may be more recent than this heartbeat
 		}
@@ -56,7 +64,8 @@ func (s *state) merge(m *message, now time.Time) {
 	}
 	for slot := range s.slots {
 		a, old := m.Slots[slot], s.slots[slot]
-		if a.Epoch > old.Epoch || a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node) {
+		winsTie := a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node)
+		if a.Epoch > old.Epoch || winsTie {
 			s.slots[slot] = a
 		}
 		if a.isFollowed() || old.isFollowed() {

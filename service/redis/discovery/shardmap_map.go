@@ -105,7 +105,8 @@ func assign(owners []ClusterNode, now time.Time) []Shard {
 		master := Endpoint{Node: owner.Name, Port: MainPort, Addr: owner.Main, Serving: owner.Serving}
 		replica := Endpoint{Node: next.Name, Port: StandbyPort, Addr: next.Standby, Serving: next.Serving}
 		replicaHeard := next.Heard
-		if !owner.Serving || next.Serving && next.TookOver == owner.Name {
+		wasTakenOver := next.Serving && next.TookOver == owner.Name
+		if !owner.Serving || wasTakenOver {
 			master, replica = replica, master
 			replicaHeard = owner.Heard
 		}
