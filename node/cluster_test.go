@@ -360,7 +360,8 @@ func (c *cluster) keyOf(owner, prefix string, nth int) string {
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("%s%d", prefix, i)
 		if r.Members()[r.Owner([]byte(key))].Name == owner {
-			if nth--; nth < 0 {
+			nth--
+			if nth < 0 {
 				return key
 			}
 		}

@@ -16,7 +16,8 @@ func TestRetryWhileRefused(t *testing.T) {
 	for refusals, want := range map[int]error{0: kv.ErrNotFound, member.MaxRefused: kv.ErrNotFound, member.MaxRefused + 1: peer.ErrUnavailable} {
 		tries := 0
 		err := n.self.Retry(t.Context(), nil, func() error {
-			if tries++; tries <= refusals {
+			tries++
+			if tries <= refusals {
 				return &member.Refused{By: "n2", Err: peer.ErrStale}
 			}
 			return kv.ErrNotFound

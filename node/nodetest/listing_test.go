@@ -53,7 +53,8 @@ func TestListingsAndCountsMatchAModel(t *testing.T) {
 			for i := range ops {
 				db, key, kind := dice.IntN(2), random(3+dice.IntN(3)), dice.IntN(4)
 				ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: namespace.ID(db).Key(key)}}
-				switch delete(live[db], string(key)); kind {
+				delete(live[db], string(key))
+				switch kind {
 				case 0:
 					ops[i].Verb = kv.Delete
 				case 1:

@@ -122,7 +122,8 @@ func TestFewLargeValuesOnlyDivideAPipeline(t *testing.T) {
 			if cost.stored > 100_000 || cost.commits < count/step || cost.commits > 3*count/step {
 				t.Errorf("it costs %+v", cost)
 			}
-			if got = slices.DeleteFunc(got, func(reply string) bool { return reply == "OK" }); len(got) > 0 && !slices.Equal(got, oneTo(count)) {
+			got = slices.DeleteFunc(got, func(reply string) bool { return reply == "OK" })
+			if len(got) > 0 && !slices.Equal(got, oneTo(count)) {
 				t.Errorf("the other replies are %q", got)
 			}
 			c.expectEach("x", "n2", repeated("GET k#", count))

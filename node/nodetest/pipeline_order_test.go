@@ -184,7 +184,8 @@ func TestFailingCommandDoesNotAffectItsNeighbors(t *testing.T) {
 				if !strings.HasPrefix(got[at], test.error) {
 					t.Errorf("the failing command returns %.200q, want %s", got[at], test.error)
 				}
-				if got = slices.Delete(got, at, at+1); !slices.Equal(got, slices.Repeat([]string{test.kind.reply}, length)) {
+				got = slices.Delete(got, at, at+1)
+				if !slices.Equal(got, slices.Repeat([]string{test.kind.reply}, length)) {
 					t.Errorf("its neighbors return %.200q", got)
 				}
 				c.expectEach(test.kind.after, "n3", onEach(keys, test.kind.read...))

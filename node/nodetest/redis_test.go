@@ -201,7 +201,8 @@ func (r *redisRecorder) read(in *bufio.Reader, verb string) (line string) {
 			r.c.t.Errorf("read the reply to %s: %v", verb, err)
 			return ""
 		}
-		if line = strings.TrimSpace(text); line == "*1" || line[0] == '$' && line != "$-1" {
+		line = strings.TrimSpace(text)
+		if line == "*1" || line[0] == '$' && line != "$-1" {
 			lines++
 		}
 	}

@@ -41,7 +41,8 @@ func (cc *cachingClient) receive() {
 		frame, err := cc.conn.read()
 		keys, invalidates := strings.CutPrefix(frame, "[invalidate ")
 		cc.mu.Lock()
-		switch keys = strings.Trim(keys, "[]"); {
+		keys = strings.Trim(keys, "[]")
+		switch {
 		case err != nil, invalidates && keys == "nil":
 			cc.messages = append(cc.messages, "flush")
 			clear(cc.cache)

@@ -100,7 +100,8 @@ func (c *txnCluster) expect(want, name string, args ...string) {
 func (r *redisConn) reachable() bool {
 	ctx, cancel := context.WithTimeout(r.p.life.clients, 10*time.Second)
 	defer cancel()
-	if r.gaveUp = r.gaveUp || r.p.c.net.awaitRunning(ctx, r.p.life.name) != nil || ctx.Err() != nil; r.gaveUp {
+	r.gaveUp = r.gaveUp || r.p.c.net.awaitRunning(ctx, r.p.life.name) != nil || ctx.Err() != nil
+	if r.gaveUp {
 		r.close()
 	}
 	return !r.gaveUp

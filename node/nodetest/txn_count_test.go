@@ -36,7 +36,8 @@ func TestFirstCountStandsIfItsRepetitionFails(t *testing.T) {
 		c.expect("v", "n1", "RPOPLPUSH", "from", "to")
 		calls := 0
 		counts, err := c.process("n1").layer.CorrectCounts(t.Context(), func() ([]node.KeyCount, error) {
-			if calls++; calls > 1 {
+			calls++
+			if calls > 1 {
 				return nil, node.ErrCounting
 			}
 			c.Pass(5 * time.Second)

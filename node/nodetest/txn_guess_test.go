@@ -123,7 +123,8 @@ func TestUnusedPredictionsStop(t *testing.T) {
 				t.Fatalf("got %q", got)
 			}
 		}
-		if runs = c.process(executor).layer.Stats().Runs - runs; runs > 2*requests+requests/4 {
+		runs = c.process(executor).layer.Stats().Runs - runs
+		if runs > 2*requests+requests/4 {
 			t.Errorf("%d requests took %d runs", requests, runs)
 		}
 	})

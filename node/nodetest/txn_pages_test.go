@@ -262,7 +262,8 @@ func TestPagesAdvanceBesideTransactionsOnMoreThanTheyHold(t *testing.T) {
 				}
 				got = append(got, string(page.Entries[0].Key))
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				t.Errorf("the pages have %q, want %q", got, want)
 			}
 		})

@@ -87,7 +87,8 @@ func TestExportIsOneCutOfAllJournals(t *testing.T) {
 				c.Pass(700 * time.Millisecond)
 				keys := 0
 				found, err := c.export(c.others(victim)[round], func() {
-					if keys++; kill && round == 1 && keys == 2 {
+					keys++
+					if kill && round == 1 && keys == 2 {
 						c.Kill(victim)
 					}
 					c.Pass(40 * time.Millisecond)

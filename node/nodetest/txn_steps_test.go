@@ -48,7 +48,8 @@ func (t *trap) pass(step txn.Step, name string) {
 	if step != t.step {
 		return
 	}
-	if t.skip--; t.skip < 0 {
+	t.skip--
+	if t.skip < 0 {
 		t.step, t.victim = "", name
 		t.fault(name)
 	}
@@ -60,7 +61,8 @@ func (c *txnCluster) awaitVictim() (name string) {
 	c.Await(fmt.Sprintf("the step %q", c.trap.armed()), func() error {
 		c.trap.mu.Lock()
 		defer c.trap.mu.Unlock()
-		if name = c.trap.victim; name == "" {
+		name = c.trap.victim
+		if name == "" {
 			return errors.New("it was not reached")
 		}
 		return nil

@@ -257,7 +257,8 @@ func (d *decoder) op(op *kv.Op) {
 		op.If = d.condition()
 	}
 	if flags&opNeed != 0 {
-		if op.Need = d.int(); op.Need == 0 {
+		op.Need = d.int()
+		if op.Need == 0 {
 			op.Need = kv.All
 		}
 	}

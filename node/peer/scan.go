@@ -137,7 +137,8 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 			page.Flushed = append(page.Flushed, d.Uvarint())
 		}
 		if len(d.Rest) > 0 {
-			if page.Mark = d.Uvarint(); page.Mark == 0 {
+			page.Mark = d.Uvarint()
+			if page.Mark == 0 {
 				d.Fail()
 			}
 		} else if len(page.Bound)+len(page.Flushed) == 0 {

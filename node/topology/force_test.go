@@ -96,7 +96,8 @@ func TestGenerationFollowsOnlyItselfAndItsAncestors(t *testing.T) {
 	other := nextGeneration("abc")
 	late := third
 	for range 20 {
-		if late = nextGeneration(late); len(late) > membership.MaxCluster {
+		late = nextGeneration(late)
+		if len(late) > membership.MaxCluster {
 			t.Fatalf("nextGeneration = %s (%d bytes), want at most %d bytes", late, len(late), membership.MaxCluster)
 		}
 	}

@@ -25,7 +25,8 @@ const (
 func findings(t *client.Top, reports []*report, holders []holder) []client.Finding {
 	all, counts := []client.Finding{}, map[string]int{}
 	add := func(kind, format string, args ...any) {
-		if counts[kind]++; counts[kind] <= findingsPerKind {
+		counts[kind]++
+		if counts[kind] <= findingsPerKind {
 			all = append(all, client.Finding{Kind: kind, Text: fmt.Sprintf(format, args...)})
 		}
 	}

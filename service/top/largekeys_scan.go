@@ -156,7 +156,8 @@ func (s *scan) step(ctx context.Context, searches []*search) error {
 func (s *scan) read(ctx context.Context, partition int, searches []*search) error {
 	internal, now := false, s.local.Now()
 	visit := func(e *kv.Entry) bool {
-		if internal = namespace.Of(e.Key) == namespace.Internal; internal {
+		internal = namespace.Of(e.Key) == namespace.Internal
+		if internal {
 			return false
 		}
 		if shown := visible(e); !shown.Live(now) {

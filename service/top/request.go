@@ -172,7 +172,8 @@ func (m *Monitor) Depart(f *Flight, r *Request) {
 	f.request, f.since = *r, time.Now()
 	m.flights.mu.Lock()
 	defer m.flights.mu.Unlock()
-	if f.next = m.flights.first; f.next != nil {
+	f.next = m.flights.first
+	if f.next != nil {
 		f.next.prev = f
 	}
 	m.flights.first = f

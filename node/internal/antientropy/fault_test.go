@@ -86,7 +86,8 @@ func TestNothingIsDoneThatIsNot(t *testing.T) {
 			if call != kind || after {
 				return nil
 			}
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errLost
 			}
 			return nil

@@ -141,7 +141,8 @@ func AppendOutcome(trace []byte, op *kv.Op, r *kv.Result) []byte {
 func (r *Record) parseTrace(trace []byte, wanted map[uint64]bool) {
 	in := wire.Reader{Rest: trace}
 	parsed := *r
-	if parsed.Kind = Kind(in.Byte()); parsed.Kind.hasBase() {
+	parsed.Kind = Kind(in.Byte())
+	if parsed.Kind.hasBase() {
 		parsed.Base = readVersion(&in)
 	}
 	parsed.Ticketed = len(in.Rest) > 0

@@ -96,7 +96,8 @@ func (r *register) lowestBallot() kv.Version {
 func (r *register) wouldChange(cfg *Config) (changed bool) {
 	now := cfg.Now()
 	for _, q := range r.requests {
-		if _, *q.result, changed = cfg.Evaluate(q.Op, &r.base, kv.Version{}, now); changed {
+		_, *q.result, changed = cfg.Evaluate(q.Op, &r.base, kv.Version{}, now)
+		if changed {
 			break
 		}
 	}

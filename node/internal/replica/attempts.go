@@ -24,7 +24,8 @@ func (r *Replica) SearchLog(q attempt.Query) (report attempt.Report) {
 func (r *Replica) traces(ops []kv.Op, results []kv.Result) {
 	for i := range ops {
 		op, trace := &ops[i], &results[i].Entry.Value
-		if *trace = r.Log.Trace(op.Key, op.Version); *trace == nil { // The write may be readable but not yet logged.
+		*trace = r.Log.Trace(op.Key, op.Version)
+		if *trace == nil { // The write may be readable but not yet logged.
 			r.latch.exclusive([]uint64{attempt.KeyHash(op.Key)}, func() { *trace = r.Log.Trace(op.Key, op.Version) })
 		}
 	}

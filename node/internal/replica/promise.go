@@ -213,7 +213,8 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 		s := r.keeper.State()
 		for i := range ops {
 			op := &ops[i]
-			if results[i] = r.mayPromise(ctx, s, ring, op); results[i].Err != nil {
+			results[i] = r.mayPromise(ctx, s, ring, op)
+			if results[i].Err != nil {
 				continue
 			}
 			cover := r.coveredByCeiling(s, op)

@@ -205,7 +205,8 @@ func (rules modelRules) offer(m model, i int, step func(string, *model)) {
 		m.repair = modelRepair{version: r.held, asked: bit, holders: bit}
 		step("repair reads", &m)
 	case m.repair.asked&bit == 0:
-		switch m.repair.asked |= bit; {
+		m.repair.asked |= bit
+		switch {
 		case r.held == v || r.accepts(v) && r.floor <= v:
 			m.repair.holders |= bit
 			m = *m.store(i, v)

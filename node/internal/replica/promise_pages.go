@@ -28,7 +28,8 @@ func loadPages(ctx context.Context, meta kv.Metadata) (saved []savedPromise, err
 		data, valid := bytes.CutPrefix(data, []byte{pageFormat})
 		for valid && len(data) > 0 {
 			size, n := binary.Uvarint(data[min(16, len(data)):])
-			if valid = n > 0 && size <= uint64(len(data)-16-n); valid {
+			valid = n > 0 && size <= uint64(len(data)-16-n)
+			if valid {
 				rest := data[16+n:]
 				saved = append(saved, savedPromise{Key: rest[:size], Time: binary.BigEndian.Uint64(data), Node: binary.BigEndian.Uint64(data[8:])})
 				data = rest[size:]

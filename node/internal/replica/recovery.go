@@ -31,7 +31,8 @@ type recovery struct {
 }
 
 func (r *recovery) load(ctx context.Context, cfg *Config) error {
-	if r.meta = cfg.Meta; r.meta == nil {
+	r.meta = cfg.Meta
+	if r.meta == nil {
 		return nil
 	}
 	var saved recoveryRecord

@@ -277,7 +277,8 @@ func (r *Replica) await(ctx context.Context, ring, read uint64, as role) error {
 	if err == nil {
 		return nil
 	}
-	if s = r.keeper.State(); s != nil && !s.Confirmed {
+	s = r.keeper.State()
+	if s != nil && !s.Confirmed {
 		return fmt.Errorf("%s cannot serve, because %w: %w", r.name, r.keeper.Unconfirmed(s), peer.ErrUnavailable)
 	}
 	return fmt.Errorf("%s does not know ring %d yet: %w", r.name, max(ring, read), peer.ErrUnavailable)

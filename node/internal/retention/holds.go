@@ -139,7 +139,8 @@ func (p *Policy) Pin() (since int64, release func()) {
 func (h *holds) addPin(since int64, n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.pins[since] += n; h.pins[since] == 0 {
+	h.pins[since] += n
+	if h.pins[since] == 0 {
 		delete(h.pins, since)
 	}
 }

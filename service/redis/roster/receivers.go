@@ -85,7 +85,8 @@ func (r *Roster) Announce(ctx context.Context, k Kind, names [][]byte) {
 			}
 		}
 		slices.Sort(q.Slots)
-		if q.Slots = slices.Compact(q.Slots); len(q.Slots) == 0 {
+		q.Slots = slices.Compact(q.Slots)
+		if len(q.Slots) == 0 {
 			return
 		}
 	}
