@@ -20,11 +20,16 @@ func (v *View) oldCopies(nodes []string) []Problem {
 	var quarantined, accepted []string
 	for _, name := range nodes {
 		st := v.Stats[name]
-		switch r := st.Rollback; {
-		case r == nil, r.FoundAgo > rollbackShownFor && st.Quarantine == "":
-		case r.Accepted:
+		r := st.Rollback
+		if r == nil {
+			continue
+		}
+		if r.FoundAgo > rollbackShownFor && st.Quarantine == "" {
+			continue
+		}
+		if r.Accepted {
 			accepted = append(accepted, name)
-		default:
+		} else {
 			quarantined = append(quarantined, name)
 		}
 	}

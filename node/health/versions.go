@@ -32,8 +32,10 @@ func (v *View) versions() []Problem {
 	self, _ := v.Pool.Find(v.Self)
 	var older []string
 	for _, node := range v.Pool.Nodes() {
+		if node.Status == membership.Down {
+			continue
+		}
 		switch {
-		case node.Status == membership.Down:
 		case node.Obsolete:
 			out = append(out, Problem{
 				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,

@@ -76,8 +76,10 @@ func gossipAddr(name string) string { return name + ":2" }
 // self returns the metadata and status that this node advertises.
 func (p *pool) self() membership.Node {
 	n := membership.Node{Name: p.name, Gossip: gossipAddr(p.name), NodeMeta: p.facts, Status: membership.Joining}
+	if !p.joined(time.Now()) {
+		return n
+	}
 	switch {
-	case !p.joined(time.Now()):
 	case p.facts.Leaving:
 		n.Status = membership.Leaving
 	case p.facts.Member:

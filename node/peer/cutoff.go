@@ -21,8 +21,11 @@ var errCutOff = errors.New("it cannot reach a majority of the members")
 func (d *Directory) CutOff() bool { return d.cutOff.Load() }
 
 func (d *Directory) setCutOff(cutOff bool) {
+	was := d.cutOff.Swap(cutOff)
+	if was == cutOff {
+		return
+	}
 	switch log := loggerOr(d.cfg.Logger); {
-	case d.cutOff.Swap(cutOff) == cutOff:
 	case cutOff && len(d.pool.View().Network().Stopped) > 0: // The whole cluster may be shutting down.
 		log.Info("a majority of the members has stopped or is unreachable")
 	case cutOff:

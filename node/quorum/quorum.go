@@ -89,8 +89,10 @@ func Newest(answers []Answer, now int64) (at int, holders Mask) {
 			e.Deleted = true
 			e.Value = nil
 		}
+		if e.Version.IsZero() {
+			continue
+		}
 		switch {
-		case e.Version.IsZero():
 		case at < 0, e.Supersedes(&answers[at].Entry):
 			at = i
 		case answers[i].Full && !answers[at].Full && !answers[at].Entry.Supersedes(e):

@@ -58,11 +58,12 @@ func (t exitTally) objection() error {
 	kept := map[uint64]bool{}
 	var awaited []string
 	for _, v := range t.voters {
-		switch {
-		case v.self:
-		case v.keepsStore() && !v.vote.Damaged && t.state.countsOn(v.member.Storage):
+		if v.self {
+			continue
+		}
+		if v.keepsStore() && !v.vote.Damaged && t.state.countsOn(v.member.Storage) {
 			kept[v.member.Storage] = true
-		default:
+		} else {
 			awaited = append(awaited, v.member.Name)
 		}
 	}

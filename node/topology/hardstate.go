@@ -179,13 +179,14 @@ func (h *hardState) mergeProgress(in map[uint64]Progress) error {
 // mergeMember merges the progress of this node, or of a member of a live version.
 func (h *hardState) mergeMember(storage uint64, p Progress) error {
 	mine := h.Progress[storage]
-	switch merged := mine.merge(p); {
-	case merged == mine:
-	case storage == h.Storage:
-		return fmt.Errorf("%w: %+v, not %+v", ErrSetBack, merged, mine)
-	default:
-		h.Progress[storage] = merged
+	merged := mine.merge(p)
+	if merged == mine {
+		return nil
 	}
+	if storage == h.Storage {
+		return fmt.Errorf("%w: %+v, not %+v", ErrSetBack, merged, mine)
+	}
+	h.Progress[storage] = merged
 	return nil
 }
 

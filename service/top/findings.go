@@ -72,11 +72,13 @@ func findings(t *client.Top, reports []*report, holders []holder) []client.Findi
 		}
 	}
 	for _, k := range t.LargeKeys {
-		switch size := humanize.IBytes(uint64(k.Bytes)); {
-		case k.Bytes < largeBytes && k.Elements < largeElements:
-		case k.Elements > 0:
+		if k.Bytes < largeBytes && k.Elements < largeElements {
+			continue
+		}
+		size := humanize.IBytes(uint64(k.Bytes))
+		if k.Elements > 0 {
 			add("large_key", "the %s %s is large: %s in %s elements", k.Type, quote(k.KeyName), size, humanize.Comma(k.Elements))
-		default:
+		} else {
 			add("large_key", "the %s %s is large: %s", k.Type, quote(k.KeyName), size)
 		}
 	}

@@ -106,8 +106,10 @@ func (m *Monitor) addFlights(r *report, q *query) {
 		if blocked {
 			r.Node.Blocked++
 		}
+		if q.NoKeys || !bytes.HasPrefix(req.Key, q.Prefix) {
+			return
+		}
 		switch {
-		case q.NoKeys || !bytes.HasPrefix(req.Key, q.Prefix):
 		case blocked && len(r.Blocked) < q.Limit:
 			r.Blocked = append(r.Blocked, client.BlockedClient{
 				Command: req.kind().command(), KeyName: keyName{req.DB, string(req.Key)}.document(), Caller: m.caller(req), Seconds: age.Seconds(),

@@ -251,8 +251,10 @@ func (r *Repairer) scrub(ctx context.Context, unreadable map[int]bool) bool {
 	hasSummaries := ok && derived.SummariesOf(store) != nil
 	var unknown, due []int
 	for _, p := range r.work.Partitions() {
+		if hasSummaries && !r.local.Trees.Known(p) {
+			continue
+		}
 		switch {
-		case hasSummaries && !r.local.Trees.Known(p):
 		case !r.local.Trees.Known(p), unreadable[p]:
 			unknown = append(unknown, p)
 		case p%r.cfg.Scrub == r.turn%r.cfg.Scrub:

@@ -1,7 +1,6 @@
 package caspaxos
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -44,19 +43,28 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 	defer w.mu.Unlock()
 	last := w.slot(r.key)
 	next := kv.Version{Time: last.version.Time, Node: last.version.Node + MaxBatch}
-	switch {
-	case last.version != r.base.Version, last.under != under, last.follows == maxFollows, next.Node < MaxBatch:
-	case time.UnixMilli(now).Sub(next.Wall()) > skew.Backdate:
-	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
-	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
-	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a renewal needs a later time
-	case slices.ContainsFunc(r.requests, func(q request) bool { return claim.Is(&q.Entry) }): // the key's owner may have to check it
-	default:
-		r.ballot, r.follows = next, last.follows+1
-		*last = recentWrite{}
-		return true
+	if last.version != r.base.Version || last.under != under {
+		return false
 	}
-	return false
+	if last.follows == maxFollows || next.Node < MaxBatch {
+		return false
+	}
+	if time.UnixMilli(now).Sub(next.Wall()) > skew.Backdate {
+		return false
+	}
+	if r.base.Deleted && r.base.Expires != 0 { // It has expired by one clock only.
+		return false
+	}
+	for _, q := range r.requests {
+		needsLaterTime := q.Version.Time > next.Time // as a renewal does
+		isClaim := claim.Is(&q.Entry)                // The key's owner may have to check it.
+		if !attempt.Allows(q.Op, next) || needsLaterTime || isClaim {
+			return false
+		}
+	}
+	r.ballot, r.follows = next, last.follows+1
+	*last = recentWrite{}
+	return true
 }
 
 // remember records that a majority has stored r's ballot.

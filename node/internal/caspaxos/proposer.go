@@ -162,9 +162,13 @@ func (b *Batch) at(s step) []*register {
 // plan chooses a register's first step by the local copy.
 func (b *Batch) plan(r *register) {
 	r.above, r.step = r.base.Version, toPrepare
+	if r.hasBarrier() {
+		return
+	}
+	if r.hasPlainWrite() { // It must win over every earlier write whose outcome is unknown, so it needs a current time.
+		return
+	}
 	switch {
-	case r.hasBarrier():
-	case r.hasPlainWrite(): // It must win over every earlier write whose outcome is unknown, so it needs a current time.
 	case b.recent.follow(r, b.replicas, b.cfg.Now()):
 		r.step = toAccept
 		if !r.evaluate(&b.cfg) {

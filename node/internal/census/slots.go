@@ -55,8 +55,10 @@ func (s *SlotCounts) add(partition int, index *slotIndex, slots keyhash.SlotRang
 	first, last := slots.Bounds()
 	var t Tally
 	for _, key := range index.keys {
-		switch slot := int(key.slot); {
-		case slot < first, slot > last:
+		if slot := int(key.slot); slot < first || slot > last {
+			continue
+		}
+		switch {
 		case key.expires == 0:
 			t.Keys++
 			t.Hash += key.hash

@@ -163,22 +163,23 @@ func (r *round) enqueue(out *peer.Fanout, mc *MemberCall, deadline time.Time) {
 	if err == nil {
 		err = out.Add(client, &mc.Call, deadline, done)
 	}
-	switch {
-	case err == nil:
-	case errors.Is(err, peer.ErrOverloaded) && time.Until(deadline) > queueRetryPause:
-		r.c.Self.Background.Go(func() {
-			select {
-			case <-time.After(queueRetryPause):
-				var again peer.Fanout
-				r.enqueue(&again, mc, deadline)
-				again.Send()
-			case <-r.decided:
-				done(err)
-			}
-		})
-	default:
-		done(err)
+	if err == nil {
+		return
 	}
+	if !errors.Is(err, peer.ErrOverloaded) || time.Until(deadline) <= queueRetryPause {
+		done(err)
+		return
+	}
+	r.c.Self.Background.Go(func() {
+		select {
+		case <-time.After(queueRetryPause):
+			var again peer.Fanout
+			r.enqueue(&again, mc, deadline)
+			again.Send()
+		case <-r.decided:
+			done(err)
+		}
+	})
 }
 
 // runOwn runs the call of this node's replica. Later operations are cheaper if this node holds what it has
@@ -249,8 +250,10 @@ func (r *round) count(t *tally, at int, result *kv.Result) {
 	if hints != 0 {
 		r.recordHints(t, hints)
 	}
+	if wasDecided {
+		return
+	}
 	switch {
-	case wasDecided:
 	case verdict != undecided:
 		r.noteDecided()
 	case t.contested():
@@ -269,11 +272,12 @@ func (r *round) noteDecided() {
 // recordHints records that some replicas have missed an operation's entry. The caller holds mu.
 func (r *round) recordHints(t *tally, replicas quorum.Mask) {
 	for _, f := range t.faults {
-		switch {
-		case !replicas.Has(f.replica):
-		case f.replica == t.plan.Self:
+		if !replicas.Has(f.replica) {
+			continue
+		}
+		if f.replica == t.plan.Self {
 			r.c.Replica.Lacks.Note(f.err)
-		default:
+		} else {
 			r.hint(hint{t.plan.Members[f.replica], &t.op.Entry})
 		}
 	}

@@ -254,8 +254,10 @@ func isTransient(err error) bool {
 
 // settle decides the operation once it has reached its quorums, or can no longer reach one of them.
 func (t *tally) settle() {
+	if t.decided {
+		return
+	}
 	switch quorums := t.plan.Write; {
-	case t.decided:
 	case quorums.Reached(t.in(stored)):
 		t.decided = true
 	case quorums.Lost(t.inAny(anyFailure)):

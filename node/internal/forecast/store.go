@@ -128,8 +128,10 @@ func (s Stores) partitionSizes(r *ring.Ring, medium sizing.Medium) []float64 {
 		for _, at := range r.Replicas(p) {
 			store, ok := s.of(r.Members()[at])
 			share := store.share(p, r.Held(at))
+			if !ok {
+				continue
+			}
 			switch {
-			case !ok:
 			case store.Medium == medium:
 				same.add(share * float64(store.Data))
 			case store.Medium == "" || medium == "":

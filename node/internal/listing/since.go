@@ -23,8 +23,10 @@ func (req *ListRequest) listsChanges() bool { return req.Since != 0 && !req.only
 
 // retain asks the cluster to keep tombstones, if the request says so.
 func (ls *Lister) retain(ctx context.Context, req *ListRequest) {
+	if !req.Retain {
+		return
+	}
 	switch {
-	case !req.Retain:
 	case req.Cursor == "":
 		ls.Retention.HoldForExport(ctx)
 	case req.Previous != 0:

@@ -179,12 +179,14 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || hinderedByOwnStore
 	unwritable := m.Clock.Full()
 	out.Unwritable = unwritable != nil
-	switch lacking := cmp.Or(unwritable, m.Lacking()); {
-	case lacking == nil:
-	case full == nil && m.Replica.Lacks.HasSpaceAgain():
+	lacking := cmp.Or(unwritable, m.Lacking())
+	if lacking == nil {
+		return
+	}
+	if full == nil && m.Replica.Lacks.HasSpaceAgain() {
 		out.CatchingUp = true
 		out.Lacks = "it has space again and is catching up"
-	default:
+	} else {
 		out.Lacks = cmp.Or(full, lacking).Error()
 	}
 }

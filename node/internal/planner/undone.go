@@ -27,8 +27,10 @@ func UndoneBy(cancelled, restored *ring.Record) Undone {
 		Layout:   restored.Layout != cancelled.Layout || slices.ContainsFunc(cancelled.Members, wasGrouped),
 	}
 	for _, m := range restored.Members {
+		if slices.Contains(cancelled.Members, m) {
+			continue
+		}
 		switch {
-		case slices.Contains(cancelled.Members, m):
 		case ringrules.HasMember(cancelled, m.Storage):
 			u.Altered = append(u.Altered, m)
 		case ringrules.HasRemoved(cancelled, m.Storage):

@@ -96,14 +96,16 @@ func (p *Promises) give(key []byte, v kv.Version, t terms) {
 func (p *Promises) Withdraw(key []byte, v kv.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch made, ok := p.byKey[string(key)]; {
-	case !ok || made.version != v || made.under == v:
-	case made.under.IsZero():
-		delete(p.byKey, string(key))
-	default:
-		made.version = made.under
-		p.byKey[string(key)] = made
+	made, ok := p.byKey[string(key)]
+	if !ok || made.version != v || made.under == v {
+		return
 	}
+	if made.under.IsZero() {
+		delete(p.byKey, string(key))
+		return
+	}
+	made.version = made.under
+	p.byKey[string(key)] = made
 }
 
 // dropIfFulfilled removes the promise for key if the stored version, held, is at least as new.

@@ -63,14 +63,15 @@ func (w *Witness) noteRollback(peer string, n note) {
 		r.Witness = peer
 		r.Firsthand = true
 	}
-	switch {
-	case stopped:
-	case w.cfg.Ring.Replicated():
-		close(w.found)
-	default:
-		w.cfg.Logger.Warn("the store is an old copy, and there are no other replicas: continuing without the later writes", "witness", peer)
-		w.beginEra()
+	if stopped {
+		return
 	}
+	if w.cfg.Ring.Replicated() {
+		close(w.found)
+		return
+	}
+	w.cfg.Logger.Warn("the store is an old copy, and there are no other replicas: continuing without the later writes", "witness", peer)
+	w.beginEra()
 }
 
 // beginEra accepts everything that the store has lost. The caller holds w.mu.
