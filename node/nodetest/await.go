@@ -167,7 +167,8 @@ func differ(held map[string]contents) error {
 	names := slices.Sorted(maps.Keys(held))
 	for _, one := range names {
 		for _, other := range names {
-			mine, theirs := held[one], held[other]
+			mine := held[one]
+			theirs := held[other]
 			for _, key := range slices.Sorted(maps.Keys(mine)) {
 				entry := mine[key]
 				switch found, ok := theirs[key]; {

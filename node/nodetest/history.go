@@ -191,7 +191,8 @@ func prune(ops []porcupine.Operation) []porcupine.Operation {
 	var seen []string // the values that clients observed
 	var refused int64 // when the last rejected swap returned
 	for _, op := range ops {
-		in, out := op.Input.(input), op.Output.(output)
+		in := op.Input.(input)
+		out := op.Output.(output)
 		switch {
 		case in.do == reading, in.do == appending:
 			seen = append(seen, out.held.value)

@@ -51,7 +51,9 @@ type observed struct {
 // check runs every probeEvery, and reports whether this node fails to reach a majority. It probes unresponsive
 // members, and sends nothing in a healthy cluster.
 func (r *reachability) check(links map[string]*link, now time.Time) bool {
-	members, reached, probeAll := 1, 1, false
+	members := 1
+	reached := 1
+	probeAll := false
 	r.silent += probeEvery
 	for _, l := range links {
 		if !r.counts(l) {

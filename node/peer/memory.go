@@ -95,7 +95,8 @@ func (t *session) acquire(ctx context.Context, bytes int64) error {
 // first releases its memory and the decoded operations. Meanwhile it keeps only the frame's bytes, outside the
 // budget.
 func (t *session) await(ctx context.Context, bytes int64) error {
-	frame, need := t.in, 2*int64(len(t.in))+bytes
+	frame := t.in
+	need := 2*int64(len(t.in)) + bytes
 	t.release()
 	err := t.acquire(ctx, need)
 	t.in = frame

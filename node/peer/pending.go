@@ -162,7 +162,8 @@ func (p *pending) fill(lo int, results []kv.Result) {
 		return
 	}
 	for i := range results {
-		from, to := &results[i], &p.call.Results[lo+i]
+		from := &results[i]
+		to := &p.call.Results[lo+i]
 		*to = *from
 		to.Entry.Value = bytes.Clone(from.Entry.Value)
 		if entryFlags(&from.Entry) != 0 {

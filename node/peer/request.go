@@ -233,7 +233,8 @@ func decodeRequest(body []byte, req *request) error {
 }
 
 func (d *decoder) op(op *kv.Op) {
-	verb, flags := d.Byte(), d.Byte()
+	verb := d.Byte()
+	flags := d.Byte()
 	op.Verb = kv.Verb(verb &^ verbTagged)
 	op.Blind = flags&opBlind != 0
 	op.Deleted = flags&opDeleted != 0

@@ -245,7 +245,8 @@ func (t *session) admitFrame() error {
 	if err := cfg.Self.Witness.Err(); err != nil {
 		return rolledBack(&cfg.Self, err)
 	}
-	theirs, ours := t.req.wall, cfg.Clock.Now()
+	theirs := t.req.wall
+	ours := cfg.Clock.Now()
 	switch {
 	case !isAhead(theirs, ours):
 		cfg.Clock.Observe(t.req.clock)

@@ -154,7 +154,8 @@ func (s *stream) send() error {
 
 // encode builds the frame. It reports whether there is anything in it.
 func (s *stream) encode(now time.Time) bool {
-	cfg, f := &s.lane.c.cfg, &s.frame
+	cfg := &s.lane.c.cfg
+	f := &s.frame
 	f.out = appendRequestHeader(beginFrame(f.out), cfg.Clock.Last(), cfg.Clock.Now(), now.Sub(s.lastReply))
 	ops := maxFrameOps
 	for i := range f.parts {

@@ -209,7 +209,8 @@ func follows(a, b string) bool {
 	if a == b {
 		return true
 	}
-	from, to := generationOf(a), generationOf(b)
+	from := generationOf(a)
+	to := generationOf(b)
 	if from.base != to.base || from.number >= to.number {
 		return false
 	}

@@ -116,7 +116,8 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 				return fmt.Errorf("two different rings have version %d, of clusters %s and %s", r.Version, mine.Cluster, r.Cluster)
 			}
 		}
-		older, newer := h.newest(), &last
+		older := h.newest()
+		newer := &last
 		if older.Version > newer.Version {
 			older, newer = newer, older
 		}

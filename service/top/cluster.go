@@ -57,7 +57,8 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 	case <-ctx.Done(): // nobody will read the answer
 		return nil
 	}
-	names, reachable := []string{m.name}, []string(nil)
+	names := []string{m.name}
+	var reachable []string
 	if m.peers != nil {
 		reachable = m.peers.Members()
 		names = slices.Concat(names, reachable, m.Members())
@@ -100,9 +101,12 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 	var holders []holder
 	for _, r := range reports {
 		ops += r.Node.OpsPerSecond
-		t.Nodes, t.HotKeys, t.LargeKeys = append(t.Nodes, r.Node), append(t.HotKeys, r.Hot...), append(t.LargeKeys, r.Large...)
+		t.Nodes = append(t.Nodes, r.Node)
+		t.HotKeys = append(t.HotKeys, r.Hot...)
+		t.LargeKeys = append(t.LargeKeys, r.Large...)
 		holders = append(holders, r.Holders...)
-		t.SlowCommands, t.Blocked = append(t.SlowCommands, r.Slow...), append(t.Blocked, r.Blocked...)
+		t.SlowCommands = append(t.SlowCommands, r.Slow...)
+		t.Blocked = append(t.Blocked, r.Blocked...)
 	}
 	t.HotKeys = merge(t.HotKeys, func(k *client.HotKey) identity { return identify(k.KeyName) },
 		func(sum, k *client.HotKey) { sum.OpsPerSecond += k.OpsPerSecond })
@@ -194,24 +198,32 @@ func identify(k client.KeyName) identity { return identity{k.DB, k.RawKey()} }
 func slowest(all []client.SlowCommand, limit int) []client.SlowCommand {
 	all = merge(all, func(c *client.SlowCommand) string { return label(c.Command, c.Script) }, func(sum, c *client.SlowCommand) {
 		if c.MaxMillis > sum.MaxMillis {
-			sum.Command, sum.KeyName, sum.Caller, sum.MaxMillis = c.Command, c.KeyName, c.Caller, c.MaxMillis
+			sum.Command = c.Command
+			sum.KeyName = c.KeyName
+			sum.Caller = c.Caller
+			sum.MaxMillis = c.MaxMillis
 		}
-		sum.Calls, sum.InFlight = sum.Calls+c.Calls, sum.InFlight+c.InFlight
+		sum.Calls += c.Calls
+		sum.InFlight += c.InFlight
 		p := &sum.Phases
-		p.Memory, p.Executor = p.Memory+c.Phases.Memory, p.Executor+c.Phases.Executor
-		p.Running, p.Replicas = p.Running+c.Phases.Running, p.Replicas+c.Phases.Replicas
+		p.Memory += c.Phases.Memory
+		p.Executor += c.Phases.Executor
+		p.Running += c.Phases.Running
+		p.Replicas += c.Phases.Replicas
 	})
 	return largest(all, limit, func(c *client.SlowCommand) float64 { return c.MaxMillis + c.Phases.Running })
 }
 
 // merge combines the items that have the same identity.
 func merge[T any, K comparable](items []T, id func(*T) K, combine func(sum, item *T)) []T {
-	merged, index := items[:0], map[K]int{}
+	merged := items[:0]
+	index := map[K]int{}
 	for _, it := range items {
 		if at, found := index[id(&it)]; found {
 			combine(&merged[at], &it)
 		} else {
-			index[id(&it)], merged = len(merged), append(merged, it)
+			index[id(&it)] = len(merged)
+			merged = append(merged, it)
 		}
 	}
 	return merged

@@ -23,7 +23,8 @@ const (
 
 // findings lists causes before their effects. A large key comes last, because it may just be lying there.
 func findings(t *client.Top, reports []*report, holders []holder) []client.Finding {
-	all, counts := []client.Finding{}, map[string]int{}
+	all := []client.Finding{}
+	counts := map[string]int{}
 	add := func(kind, format string, args ...any) {
 		counts[kind]++
 		if counts[kind] <= findingsPerKind {

@@ -135,7 +135,8 @@ func (t *LargeKeys) verify(ctx context.Context, s *search, c candidate) (client.
 	typ := collection.TypeOf(e.ContentType)
 	key := client.LargeKey{KeyName: client.KeyName{DB: int(db), KeyB64: name}, Type: typ.String(), Bytes: size}
 	if utf8.Valid(name) {
-		key.Key, key.KeyB64 = string(name), nil
+		key.Key = string(name)
+		key.KeyB64 = nil
 	}
 	if typ != collection.String {
 		key.Elements = int64(storedLength(&e, now))

@@ -49,14 +49,17 @@ func (r *recentWrites) add(e *kv.Entry) {
 	if size < minLargeKeyBytes || namespace.Of(e.Key) == namespace.Internal {
 		return
 	}
-	c, hash := r.class(size), xxhash.Sum64(e.Key)
+	c := r.class(size)
+	hash := xxhash.Sum64(e.Key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := slices.Index(c.hashes[:], hash)
 	if i < 0 {
-		i, c.next = c.next, (c.next+1)%classKeys
+		i = c.next
+		c.next = (c.next + 1) % classKeys
 	}
-	c.hashes[i], c.writes[i] = hash, write{append(c.writes[i].key[:0], e.Key...), size, e.Version}
+	c.hashes[i] = hash
+	c.writes[i] = write{append(c.writes[i].key[:0], e.Key...), size, e.Version}
 }
 
 // forget removes a candidate, unless it has been written again.

@@ -154,7 +154,8 @@ func (s *scan) step(ctx context.Context, searches []*search) error {
 
 // read offers a partition's keys to the searches. It skips the internal keys, which include all pages.
 func (s *scan) read(ctx context.Context, partition int, searches []*search) error {
-	internal, now := false, s.local.Now()
+	internal := false
+	now := s.local.Now()
 	visit := func(e *kv.Entry) bool {
 		internal = namespace.Of(e.Key) == namespace.Internal
 		if internal {

@@ -122,9 +122,12 @@ func (m *Monitor) Run(ctx context.Context) error {
 		now := m.read()
 		m.mu.Lock()
 		m.stride.Store(1 << bits.Len(uint(m.sampled/samplesPerSecond/2)))
-		m.samples, m.sampled, m.readings = 0, 0, append(m.readings, now)
+		m.samples = 0
+		m.sampled = 0
+		m.readings = append(m.readings, now)
 		if seconds%periodSeconds == 0 {
-			m.previous, m.current = m.current, period{}
+			m.previous = m.current
+			m.current = period{}
 			m.readings = m.readings[len(m.readings)-periodSeconds-1:]
 		}
 		m.mu.Unlock()

@@ -52,7 +52,8 @@ func (m *Monitor) report(ctx context.Context, q *query) *report {
 	m.addFlights(r, q)
 	r.Slow = slowest(r.Slow, 2*q.Limit)
 	n := &r.Node
-	n.MemoryBytes, n.ExecutorBusy = process.ResidentBytes(), r.Load.ExecutorBusy
+	n.MemoryBytes = process.ResidentBytes()
+	n.ExecutorBusy = r.Load.ExecutorBusy
 	if m.Clients != nil {
 		n.Clients = m.Clients()
 	}
@@ -79,8 +80,10 @@ func (m *Monitor) addSummaries(r *report, q *query) {
 	defer m.mu.Unlock()
 	first, seconds := m.window(&now)
 	n := &r.Node
-	n.OpsPerSecond, n.CPU = float64(m.current.ops+m.previous.ops)/seconds, (now.cpu-first.cpu).Seconds()/seconds
-	n.Executor, n.MemoryWaiters = now.transactions.Executor, now.memoryWaiters
+	n.OpsPerSecond = float64(m.current.ops+m.previous.ops) / seconds
+	n.CPU = (now.cpu - first.cpu).Seconds() / seconds
+	n.Executor = now.transactions.Executor
+	n.MemoryWaiters = now.memoryWaiters
 	ops := weights(m.previous.keys, m.current.keys)
 	maps.DeleteFunc(ops, func(k keyName, _ int64) bool { return !q.sees(k.key) })
 	// A key may be hot in the cluster without leading on any node.
@@ -130,7 +133,8 @@ func (m *Monitor) Load() *health.Load {
 	now := m.read()
 	m.mu.Lock()
 	first, seconds := m.window(&now)
-	executor, memory := labelled(weights(m.previous.executor, m.current.executor)), labelled(weights(m.previous.memory, m.current.memory))
+	executor := labelled(weights(m.previous.executor, m.current.executor))
+	memory := labelled(weights(m.previous.memory, m.current.memory))
 	waiters := 0
 	for _, r := range m.readings[1:] {
 		waiters += r.memoryWaiters
@@ -139,7 +143,8 @@ func (m *Monitor) Load() *health.Load {
 	// A short burst on a node that has just started is not sustained load.
 	seconds = max(seconds, periodSeconds)
 	load := &health.Load{ExecutorCommands: map[string]float64{}, MemoryCommands: map[string]float64{}, MemoryWaiters: float64(waiters) / seconds}
-	if t, before := &now.transactions, &first.transactions; t.Executor {
+	if t := &now.transactions; t.Executor {
+		before := &first.transactions
 		load.Executor = true
 		load.ExecutorBusy = min(1, (t.Busy-before.Busy).Seconds()/seconds)
 		load.ExecutorWait = (t.Waited - before.Waited) / time.Duration(max(1, t.Requests-before.Requests))

@@ -169,7 +169,8 @@ type flights struct {
 // Depart starts a flight. The request's key must not change until Arrive.
 func (m *Monitor) Depart(f *Flight, r *Request) {
 	f.Blocked.Store(false)
-	f.request, f.since = *r, time.Now()
+	f.request = *r
+	f.since = time.Now()
 	m.flights.mu.Lock()
 	defer m.flights.mu.Unlock()
 	f.next = m.flights.first
@@ -191,14 +192,17 @@ func (m *Monitor) Arrive(f *Flight) {
 	if f.next != nil {
 		f.next.prev = f.prev
 	}
-	f.request, f.prev, f.next = Request{}, nil, nil
+	f.request = Request{}
+	f.prev = nil
+	f.next = nil
 }
 
 // eachFlight calls visit for the flights, the oldest first. visit must be quick, and copy what it keeps.
 func (m *Monitor) eachFlight(visit func(r *Request, age time.Duration, blocked bool)) {
 	m.flights.mu.Lock()
 	defer m.flights.mu.Unlock()
-	now, f := time.Now(), m.flights.first
+	now := time.Now()
+	f := m.flights.first
 	for f != nil && f.next != nil {
 		f = f.next
 	}

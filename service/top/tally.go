@@ -33,7 +33,8 @@ func (t *tally[K, V]) add(key K, bytes int, weight int64) *V {
 			t.shrink()
 		}
 		it = &item[V]{bytes: itemBytes + bytes}
-		t.items[key], t.bytes = it, t.bytes+it.bytes
+		t.items[key] = it
+		t.bytes += it.bytes
 	}
 	it.weight += weight
 	return &it.value

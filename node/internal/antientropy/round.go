@@ -324,7 +324,8 @@ func (r *Repairer) exchange(ctx context.Context, partitions map[int]bool) {
 // whether all ended up in sync. The caller need not log the error. onCompared, if not nil, is called once for
 // each compared partition.
 func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCompared func()) (alike bool, err error) {
-	local, remote := pair.Local, pair.Remote
+	local := pair.Local
+	remote := pair.Remote
 	if local == nil {
 		local = r.local.Replica
 	}

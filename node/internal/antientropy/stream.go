@@ -241,7 +241,9 @@ func (s *stream) fail(partitions []int, err error) {
 
 // count records which entries dst has stored or rejected, and reports the progress.
 func (s *stream) count(entries []kv.Entry, partitions []int, states []admission.Delivery) {
-	moved, taken, size := &s.x.moved, 0, 0
+	moved := &s.x.moved
+	taken := 0
+	size := 0
 	for i := range entries {
 		switch e := &entries[i]; states[i] {
 		case admission.Pending:
@@ -271,7 +273,8 @@ func (s *stream) count(entries []kv.Entry, partitions []int, states []admission.
 
 // name formats the first and last partition of a batch for an error message.
 func name(partitions []int) string {
-	first, last := partitions[0], partitions[len(partitions)-1]
+	first := partitions[0]
+	last := partitions[len(partitions)-1]
 	if first == last {
 		return fmt.Sprint(first)
 	}

@@ -168,7 +168,8 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 	}
 	var found [Buckets]uint64
 	err := scan(func(e *kv.Entry) bool {
-		hash, version := xxhash.Sum64(e.Key), e.Version
+		hash := xxhash.Sum64(e.Key)
+		version := e.Version
 		if endedEarly(e, now) {
 			version.Node = ^version.Node
 			a.early = true

@@ -80,7 +80,8 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 			v := find(r.Version)
 			v.add(i, r)
 			if base := find(r.Base); r.Age > w.Elapsed {
-				v.prior, base.prior = true, true
+				v.prior = true
+				base.prior = true
 			}
 			for id := range r.Outcomes {
 				e.byTicket[id] = v
@@ -107,7 +108,8 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 		v.possible = v.Version.Compare(ceiling) <= 0 && (v.certain || v.possible || e.anyMajority(v.offered|^sealed))
 		if v.Kind.hasBase() {
 			base := all[v.Base]
-			base.certain, base.possible = base.certain || v.certain, base.possible || v.possible
+			base.certain = base.certain || v.certain
+			base.possible = base.possible || v.possible
 			if v.certain && v.possible {
 				ceiling = v.Base
 			}

@@ -55,9 +55,11 @@ func (l *Log) Highest() uint64 { return l.highest.Load() }
 func (l *Log) Add(ops []kv.Op, results []kv.Result, which []int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, highest := time.Now(), l.highest.Load()
+	now := time.Now()
+	highest := l.highest.Load()
 	for _, i := range which {
-		op, result := &ops[i], &results[i]
+		op := &ops[i]
+		result := &results[i]
 		if result.Existed { // a newer entry was there
 			continue
 		}
@@ -66,7 +68,9 @@ func (l *Log) Add(ops []kv.Op, results []kv.Result, which []int) {
 		s.data = binary.AppendUvarint(s.data, uint64(now.Sub(s.created).Microseconds()+1))
 		s.data = append(s.data, flag(result.Entry.Version == op.Version, 1))
 		s.data = append(binary.AppendUvarint(s.data, uint64(len(op.Tag))), op.Tag...)
-		s.highest, s.written, highest = max(s.highest, op.Version.Time), now, max(highest, op.Version.Time)
+		s.highest = max(s.highest, op.Version.Time)
+		s.written = now
+		highest = max(highest, op.Version.Time)
 	}
 	l.highest.Store(highest)
 	l.trim(now)
@@ -76,7 +80,8 @@ func (l *Log) Add(ops []kv.Op, results []kv.Result, which []int) {
 func (l *Log) reserve(n int, now time.Time) *segment {
 	if last := len(l.segments) - 1; last < 0 || cap(l.segments[last].data)-len(l.segments[last].data) < n {
 		n = max(n, segmentBytes)
-		l.segments, l.size = append(l.segments, segment{data: make([]byte, 0, n), created: now}), l.size+n
+		l.segments = append(l.segments, segment{data: make([]byte, 0, n), created: now})
+		l.size += n
 	}
 	return &l.segments[len(l.segments)-1]
 }
@@ -99,7 +104,8 @@ func (l *Log) Trim() {
 
 func (l *Log) trim(now time.Time) {
 	for len(l.segments) > 0 && (l.size > maxLogBytes || now.Sub(l.segments[0].written) > retention) {
-		l.size, l.since = l.size-cap(l.segments[0].data), l.segments[0].written
+		l.size -= cap(l.segments[0].data)
+		l.since = l.segments[0].written
 		l.segments[0] = segment{}
 		l.segments = l.segments[1:]
 	}
@@ -141,9 +147,11 @@ type Record struct {
 func (l *Log) Search(q Query) Report {
 	l.mu.Lock()
 	now := time.Now()
-	segments, report := slices.Clone(l.segments), Report{Records: map[uint64][]Record{}, Span: now.Sub(l.since)}
+	segments := slices.Clone(l.segments)
+	report := Report{Records: map[uint64][]Record{}, Span: now.Sub(l.since)}
 	l.mu.Unlock()
-	keys, ids := setOf(q.Keys), setOf(q.IDs)
+	keys := setOf(q.Keys)
+	ids := setOf(q.IDs)
 	for _, s := range segments {
 		s.scan(q.Floor, now, func(key uint64, record Record, trace []byte) {
 			if keys[key] {
@@ -160,7 +168,8 @@ func (l *Log) Trace(key []byte, v kv.Version) (found []byte) {
 	l.mu.Lock()
 	segments := slices.Clone(l.segments[max(0, len(l.segments)-4):])
 	l.mu.Unlock()
-	wanted, now := KeyHash(key), time.Now()
+	wanted := KeyHash(key)
+	now := time.Now()
 	for i := len(segments) - 1; i >= 0 && found == nil; i-- {
 		segments[i].scan(v.Time, now, func(key uint64, record Record, trace []byte) {
 			if key == wanted && record.Version == v && len(trace) > 0 && Kind(trace[0]) <= Restamp {
@@ -175,7 +184,11 @@ func (l *Log) Trace(key []byte, v kv.Version) (found []byte) {
 func (s *segment) scan(floor uint64, now time.Time, visit func(key uint64, record Record, trace []byte)) {
 	age := now.Sub(s.created)
 	for in := (wire.Reader{Rest: s.data}); s.highest >= floor && len(in.Rest) > 0; {
-		key, version, at, stored, trace := in.Uint64(), readVersion(&in), time.Duration(in.Uvarint())*time.Microsecond, in.Byte() == 1, in.Bytes()
+		key := in.Uint64()
+		version := readVersion(&in)
+		at := time.Duration(in.Uvarint()) * time.Microsecond
+		stored := in.Byte() == 1
+		trace := in.Bytes()
 		if version.Time >= floor {
 			visit(key, Record{Version: version, Age: age - at, Stored: stored}, trace)
 		}

@@ -114,7 +114,8 @@ func NewTrace(kind Kind, base kv.Version) []byte {
 // that have no ticket or have failed: these changed nothing, and can run again.
 func AppendOutcome(trace []byte, op *kv.Op, r *kv.Result) []byte {
 	t, ok := TicketOf(op)
-	flags, value := flag(r.Existed, outcomeExisted)|flag(r.Entry.Deleted, outcomeDeleted), r.Entry.Value
+	flags := flag(r.Existed, outcomeExisted) | flag(r.Entry.Deleted, outcomeDeleted)
+	value := r.Entry.Value
 	switch {
 	case !ok:
 		return trace
@@ -122,12 +123,14 @@ func AppendOutcome(trace []byte, op *kv.Op, r *kv.Result) []byte {
 	case errors.Is(r.Err, kv.ErrPrecondition):
 		flags |= outcomePrecondition
 	case errors.Is(r.Err, kv.ErrRefused):
-		flags, value = outcomeRefused, []byte(r.Err.Error())
+		flags = outcomeRefused
+		value = []byte(r.Err.Error())
 	default:
 		return trace
 	}
 	if len(trace)+len(value) > maxTrace {
-		flags, value = outcomeOmitted, nil
+		flags = outcomeOmitted
+		value = nil
 	}
 	head := appendVersion(appendFlags(make([]byte, 0, 64), flags, r), r.Entry.Version)
 	head = binary.AppendUvarint(head, uint64(r.Entry.Expires))
@@ -147,7 +150,9 @@ func (r *Record) parseTrace(trace []byte, wanted map[uint64]bool) {
 	}
 	parsed.Ticketed = len(in.Rest) > 0
 	for len(in.Rest) > 0 {
-		if id, outcome := in.Uint64(), in.Bytes(); wanted[id] {
+		id := in.Uint64()
+		outcome := in.Bytes()
+		if wanted[id] {
 			if parsed.Outcomes == nil {
 				parsed.Outcomes = map[uint64][]byte{}
 			}
@@ -179,12 +184,16 @@ func (r *Record) result(op *kv.Op, id uint64) (kv.Result, bool) {
 	}
 	switch e := &result.Entry; {
 	case r.Kind.hasBase():
-		e.Version, e.Expires, e.ContentType = readVersion(&in), int64(in.Uvarint()), string(in.Bytes())
-		e.Deleted, e.Value = flags&outcomeDeleted != 0, in.Rest
+		e.Version = readVersion(&in)
+		e.Expires = int64(in.Uvarint())
+		e.ContentType = string(in.Bytes())
+		e.Deleted = flags&outcomeDeleted != 0
+		e.Value = in.Rest
 	case op.Verb == kv.Delete:
 		e.Deleted = true
 	default:
-		e.Expires, e.ContentType = op.Expires, op.ContentType
+		e.Expires = op.Expires
+		e.ContentType = op.ContentType
 	}
 	if flags&outcomePrecondition != 0 {
 		result.Err = kv.ErrPrecondition

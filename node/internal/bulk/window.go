@@ -141,7 +141,8 @@ const fetched = 64
 func (w *window) fetch(order []uint64) {
 	const line = 64 // size of a CPU cache line in bytes
 	for _, o := range order {
-		at, last := int(uint32(o)), len(w.data)-1
+		at := int(uint32(o))
+		last := len(w.data) - 1
 		w.touched += w.data[at] + w.data[min(at+line, last)] + w.data[min(at+2*line, last)]
 	}
 }

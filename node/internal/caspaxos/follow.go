@@ -62,7 +62,8 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 			return false
 		}
 	}
-	r.ballot, r.follows = next, last.follows+1
+	r.ballot = next
+	r.follows = last.follows + 1
 	*last = recentWrite{}
 	return true
 }
@@ -78,5 +79,6 @@ func (w *recentWrites) remember(r *register, under Replicas) {
 func (w *recentWrites) forget(r *register) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	*w.slot(r.key), r.follows = recentWrite{}, 0
+	*w.slot(r.key) = recentWrite{}
+	r.follows = 0
 }

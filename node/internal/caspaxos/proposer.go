@@ -161,7 +161,8 @@ func (b *Batch) at(s step) []*register {
 
 // plan chooses a register's first step by the local copy.
 func (b *Batch) plan(r *register) {
-	r.above, r.step = r.base.Version, toPrepare
+	r.above = r.base.Version
+	r.step = toPrepare
 	if r.hasBarrier() {
 		return
 	}
@@ -185,7 +186,8 @@ func (b *Batch) read(ctx context.Context) {
 	if len(registers) == 0 {
 		return
 	}
-	ops, raw := make([]kv.Op, len(registers)), &kv.Condition{Tombstones: true}
+	ops := make([]kv.Op, len(registers))
+	raw := &kv.Condition{Tombstones: true}
 	for i, r := range registers {
 		ops[i] = opkind.NewRead(r.key, r.needsValue())
 		ops[i].If = raw
@@ -197,7 +199,8 @@ func (b *Batch) read(ctx context.Context) {
 		case found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound):
 			r.fail(kv.Result{Err: found.Err})
 		case r.wouldChange(&b.cfg):
-			r.above, r.step = r.base.Version, toPrepare
+			r.above = r.base.Version
+			r.step = toPrepare
 		default:
 			r.succeed(found.Receipt)
 		}
@@ -232,11 +235,13 @@ func (b *Batch) prepare(ctx context.Context) {
 		case found.Err != nil:
 			r.fail(kv.Result{Err: found.Err})
 			if errors.Is(found.Err, kv.ErrConflict) {
-				r.above, r.step = found.Entry.Version, toPrepare
+				r.above = found.Entry.Version
+				r.step = toPrepare
 			}
 		case !complete:
 			r.fail(kv.Result{Err: kv.ErrConflict})
-			r.above, r.step = r.ballot, toPrepare
+			r.above = r.ballot
+			r.step = toPrepare
 		case r.evaluate(&b.cfg):
 			r.step = toAccept
 		case !r.belowBarrier() && promises.Stable(ctx, i):
@@ -308,7 +313,8 @@ func (b *Batch) record(ctx context.Context, accepted []kv.Result) {
 			b.recent.remember(r, b.replicas)
 		case errors.Is(stored.Err, kv.ErrConflict), !r.changed && errors.Is(stored.Err, attempt.ErrContended):
 			r.fail(kv.Result{Receipt: stored.Receipt, Err: kv.ErrConflict})
-			r.above, r.step = r.ballot, toPrepare
+			r.above = r.ballot
+			r.step = toPrepare
 		default:
 			stored.Entry = kv.Entry{Version: r.ballot}
 			r.fail(stored)

@@ -54,7 +54,8 @@ func registersOf(ops []kv.Op, results []kv.Result) []*register {
 		r := byKey[string(ops[i].Key)]
 		if r == nil {
 			r = &register{key: bytes.Clone(ops[i].Key)}
-			byKey[string(r.key)], all = r, append(all, r)
+			byKey[string(r.key)] = r
+			all = append(all, r)
 		}
 		r.requests = append(r.requests, request{&ops[i], &results[i]})
 	}
@@ -106,7 +107,8 @@ func (r *register) wouldChange(cfg *Config) (changed bool) {
 
 // setBase records what the key holds, with its value.
 func (r *register) setBase(e kv.Entry) {
-	r.base, r.large = e, kv.Entry{}
+	r.base = e
+	r.large = kv.Entry{}
 	if len(e.Value) >= timelimit.LargeTransfer {
 		r.large = e
 	}
@@ -140,8 +142,10 @@ func (r *register) takePromised(e kv.Entry) (known bool) {
 // changes. Each change gets a version of its own, so that no ETag stands for two values. The last
 // gets the ballot; the others are just below it, and are never stored.
 func (r *register) evaluate(cfg *Config) bool {
-	r.next, r.changed = r.base, false
-	version, now := kv.Version{Time: r.ballot.Time, Node: r.ballot.Node - MaxBatch}, cfg.Now()
+	r.next = r.base
+	r.changed = false
+	version := kv.Version{Time: r.ballot.Time, Node: r.ballot.Node - MaxBatch}
+	now := cfg.Now()
 	for _, q := range r.requests {
 		switch {
 		case q.Verb == kv.Barrier:
@@ -153,7 +157,8 @@ func (r *register) evaluate(cfg *Config) bool {
 			next, result, changed := cfg.Evaluate(q.Op, &r.next, version, now)
 			*q.result = result
 			if changed {
-				r.next, r.changed = next, true
+				r.next = next
+				r.changed = true
 			}
 		}
 	}
@@ -182,7 +187,8 @@ func (r *register) stampNext() {
 // proposal returns the operation that stores next, with its trace.
 func (r *register) proposal(need int) kv.Op {
 	op := kv.Op{Verb: kv.Apply, Entry: r.next}
-	op.Key, op.Value = r.key, bytes.Clone(op.Value)
+	op.Key = r.key
+	op.Value = bytes.Clone(op.Value)
 	base := cmp.Or(r.base.Version, r.floor)
 	if !r.changed {
 		op.Tag = attempt.NewTrace(attempt.Restamp, base)
@@ -191,7 +197,8 @@ func (r *register) proposal(need int) kv.Op {
 	if r.isOffer {
 		opkind.MakeOffer(&op, opkind.Offer{Base: r.base.Version, BaseIsDead: r.base.Deleted, PurgedBelow: r.purgedBelow})
 	}
-	op.Need, op.Tag = need, attempt.NewTrace(attempt.Derived, base)
+	op.Need = need
+	op.Tag = attempt.NewTrace(attempt.Derived, base)
 	for _, q := range r.requests {
 		op.Tag = attempt.AppendOutcome(op.Tag, q.Op, q.result)
 	}

@@ -127,7 +127,8 @@ func (c *Census) update(index int, change func(*partition)) {
 
 // Changed implements [kv.Observer].
 func (c *Census) Changed(key []byte, v kv.Version, expires int64, delta int) {
-	db, hash := namespace.Of(key), xxhash.Sum64(key)
+	db := namespace.Of(key)
+	hash := xxhash.Sum64(key)
 	c.update(kv.Partition(key, len(c.partitions)), func(p *partition) {
 		if db == namespace.Internal {
 			p.internal += int32(delta)
@@ -173,7 +174,10 @@ func (c *Census) End(index int, committed bool) {
 // Written must follow each write to a partition, for the sake of stores that are not observable.
 func (c *Census) Written(index int) {
 	if !c.observes {
-		c.update(index, func(p *partition) { p.accuracy, p.internalKnown = unknown, false })
+		c.update(index, func(p *partition) {
+			p.accuracy = unknown
+			p.internalKnown = false
+		})
 	}
 }
 
@@ -183,7 +187,8 @@ func (c *Census) Flushed(db namespace.ID) {
 		c.estimateFromSummary(i)
 		c.update(i, func(p *partition) {
 			if int(db) < len(p.tallies) && p.tallies[db] != (Tally{}) {
-				p.tallies[db], p.accuracy = Tally{}, c.inexact(p.accuracy)
+				p.tallies[db] = Tally{}
+				p.accuracy = c.inexact(p.accuracy)
 			}
 		})
 	}
@@ -210,7 +215,8 @@ func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) er
 		p := &c.partitions[i]
 		p.mu.Lock()
 		if wanted(p) {
-			asked, changes[i] = append(asked, i), p.changes
+			asked = append(asked, i)
+			changes[i] = p.changes
 		}
 		p.mu.Unlock()
 	}
@@ -225,7 +231,11 @@ func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) er
 		p := &c.partitions[i]
 		p.mu.Lock()
 		if p.changes == before && p.writing == 0 {
-			p.tallies, p.soonest, p.accuracy, p.internal, p.internalKnown = nil, math.MaxInt64, exact, 0, true
+			p.tallies = nil
+			p.soonest = math.MaxInt64
+			p.accuracy = exact
+			p.internal = 0
+			p.internalKnown = true
 		}
 		p.mu.Unlock()
 	}
@@ -258,10 +268,12 @@ func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, 
 	changes := p.changes
 	p.mu.Unlock()
 	var stored Tallies
-	soonest, internal := int64(math.MaxInt64), int32(0)
+	soonest := int64(math.MaxInt64)
+	internal := int32(0)
 	err = c.store.Scan(ctx, index, nil, func(e *kv.Entry) bool {
 		examined++
-		db, hash := namespace.Of(e.Key), xxhash.Sum64(e.Key)
+		db := namespace.Of(e.Key)
+		hash := xxhash.Sum64(e.Key)
 		if !e.Deleted && db == namespace.Internal {
 			internal++
 		}
@@ -282,10 +294,13 @@ func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, 
 	defer p.mu.Unlock()
 	switch {
 	case p.changes == changes && p.writing == 0:
-		p.tallies, p.soonest, p.accuracy = append(p.inline[:0], stored...), soonest, exact
+		p.tallies = append(p.inline[:0], stored...)
+		p.soonest = soonest
+		p.accuracy = exact
 		p.internal = internal
 	case p.accuracy != exact:
-		p.tallies, p.accuracy = append(p.inline[:0], stored...), c.inexact(estimated)
+		p.tallies = append(p.inline[:0], stored...)
+		p.accuracy = c.inexact(estimated)
 		p.internal = internal
 	}
 	return live, examined, nil

@@ -31,7 +31,8 @@ func (c *Census) Internal() (entries int64) {
 func (c *Census) WrittenKey(index int, key []byte) {
 	if !c.observes {
 		c.update(index, func(p *partition) {
-			p.accuracy, p.internalKnown = unknown, p.internalKnown && namespace.Of(key) != namespace.Internal
+			p.accuracy = unknown
+			p.internalKnown = p.internalKnown && namespace.Of(key) != namespace.Internal
 		})
 	}
 }

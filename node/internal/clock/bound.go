@@ -105,7 +105,8 @@ func (b *upperBound) save(ctx context.Context, always bool) error {
 // checkIssued checks, in test builds, that no other process of this store can issue the n timestamps from first on.
 func (b *upperBound) checkIssued(first uint64, n int) {
 	last := first + uint64(n) - 1
-	from, to := kv.Reading(b.inherited), kv.Reading(b.saved.Load())
+	from := kv.Reading(b.inherited)
+	to := kv.Reading(b.saved.Load())
 	if first <= from || last >= to {
 		invariant.Violated("timestamps lie between the previous process's bound and the saved one",
 			"%d to %d were issued, and the bounds are %d and %d", first, last, from, to)

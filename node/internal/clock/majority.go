@@ -148,7 +148,9 @@ func (o *others) correct(own int64, at time.Time) int64 {
 // update recomputes the majority's time, and the time that has certainly passed, from the other members'
 // readings.
 func (m *majority) update(readings iter.Seq[reading], members int) {
-	own, at, need := m.own.Now(), time.Now(), quorum.Majority(members)
+	own := m.own.Now()
+	at := time.Now()
+	need := quorum.Majority(members)
 	var least, most []int64 // lower and upper bounds on each member's current time
 	for r := range readings {
 		least = append(least, r.ms+at.Sub(r.answered).Milliseconds())

@@ -66,7 +66,9 @@ func summarize(self string, r *ring.Ring, offsets map[uint64]health.ClockOffset)
 	if len(out.byMember) == 0 {
 		return out
 	}
-	subject, other, offset := worst.Name, self, out.byMember[worst.Storage]
+	subject := worst.Name
+	other := self
+	offset := out.byMember[worst.Storage]
 	if outvoted := 2*len(out.byMember) > len(r.Members()); outvoted {
 		subject, other = other, subject
 		offset = -offset

@@ -176,7 +176,8 @@ func mostCommon(votes []census.Tally) (winner census.Tally, support int) {
 			}
 		}
 		if same > support {
-			winner, support = candidate, same
+			winner = candidate
+			support = same
 		}
 		if 2*support > len(votes) {
 			break

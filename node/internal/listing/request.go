@@ -98,7 +98,8 @@ func (l *listing) shows(e *peer.ScanEntry, now int64) bool {
 	if e.Live(now) {
 		return true
 	}
-	e.Entry, e.Size = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}, 0
+	e.Entry = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}
+	e.Size = 0
 	return l.Since != 0
 }
 
@@ -106,7 +107,9 @@ func (l *listing) shows(e *peer.ScanEntry, now int64) bool {
 func storedRanges(req *ListRequest, internal bool) (kv.Ranges, error) {
 	first, end, err := namespace.Select(req.DB)
 	if internal && req.DB == int(namespace.Internal) {
-		first, end, err = namespace.Internal, namespace.Internal+1, nil
+		first = namespace.Internal
+		end = namespace.Internal + 1
+		err = nil
 	}
 	keys := kv.PrefixRange(req.Prefix).Intersect(kv.Range{Start: req.Start, End: req.End})
 	return namespace.StoredRanges(first, end, keys), err

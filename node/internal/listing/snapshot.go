@@ -33,7 +33,8 @@ func (ls *Lister) Snapshot(ctx context.Context, visit func(*kv.Entry) bool) erro
 		return err
 	}
 	var shown kv.Result
-	more, flushed := true, ls.Replica.FlushTimes()
+	more := true
+	flushed := ls.Replica.FlushTimes()
 	for _, p := range occupied {
 		err := scanner.Scan(ctx, p, nil, func(e *kv.Entry) bool {
 			if db, key := namespace.Split(e.Key); db == 0 && e.Live(ls.Now()) && !flushed.Covers(e.Key, e.Version) {

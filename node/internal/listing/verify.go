@@ -46,7 +46,8 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 		e := &entries[i]
 		mayBeRemoved := e.Live(now) && e.Version.Time < doubtBelow
 		if (mayBeRemoved || l.onlyForExpiry(e)) && holders[string(e.Key)] < got.s.Read.Majority(e.Partition) {
-			doubted, reads = append(doubted, e), append(reads, opkind.NewRead(l.Order.Key(e.Key), l.Values))
+			doubted = append(doubted, e)
+			reads = append(reads, opkind.NewRead(l.Order.Key(e.Key), l.Values))
 		}
 	}
 	if len(reads) == 0 {
@@ -58,12 +59,14 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 		case !failed(r.Err) && l.onlyForExpiry(e) && r.Entry.Version.Compare(e.Version) > 0 && l.omits(&r.Entry):
 			e.Entry = kv.Entry{Key: e.Key, Version: r.Entry.Version, Deleted: r.Entry.Deleted} // It is not shown.
 		case errors.Is(r.Err, kv.ErrNotFound):
-			e.Deleted, e.Value = true, nil
+			e.Deleted = true
+			e.Value = nil
 		case r.Err != nil:
 			return fmt.Errorf("list keys: %w", r.Err)
 		case l.Values:
 			r.Entry.Key = e.Key
-			e.Entry, e.Size = r.Entry, len(r.Entry.Value)
+			e.Entry = r.Entry
+			e.Size = len(r.Entry.Value)
 		}
 	}
 	return nil
@@ -125,7 +128,8 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 			if failed(found.Err) {
 				return false, found.Err
 			}
-			found.Entry.Key, e.Size = e.Key, len(found.Entry.Value)
+			found.Entry.Key = e.Key
+			e.Size = len(found.Entry.Value)
 			if found.Err != nil {
 				found.Entry = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}
 			}

@@ -125,7 +125,8 @@ func (m *Maintenance) restampOrReadmit(ctx context.Context, e kv.Entry) error {
 // inheritFloors completes a transfer: one source may have sent an entry whose successor another
 // has evicted. A source that fails here counts as not compared.
 func (c copier) inheritFloors(ctx context.Context, version uint64) error {
-	s, sources := c.Ring.State(), map[uint64]*source{}
+	s := c.Ring.State()
+	sources := map[uint64]*source{}
 	c.transfer.mu.Lock()
 	for p, compared := range c.transfer.compared {
 		for id := range compared {

@@ -35,7 +35,8 @@ const (
 // loadHints creates an empty hint log, and records whether the previous process lost any hints. If that is
 // unknown, it assumes so.
 func (m *Maintenance) loadHints(ctx context.Context) error {
-	known, had := false, true
+	known := false
+	had := true
 	if m.Meta != nil {
 		var err error
 		if known, err = kv.LoadJSON(ctx, m.Meta, hintsName, "the pending-hints flag", &had); err != nil {
@@ -91,7 +92,8 @@ func (m *Maintenance) Hints() int64 { return m.hints.Count() }
 // and no full anti-entropy round has succeeded since, or this node has recovered entries that it has yet to
 // reconcile with the other replicas.
 func (m *Maintenance) Unchecked() bool {
-	s, lost := m.Ring.State(), m.hints.Lost()
+	s := m.Ring.State()
+	lost := m.hints.Lost()
 	if s != nil && s.Merging() {
 		return true
 	}

@@ -31,7 +31,9 @@ const maxRewrites = 256
 // purgeMarked collects the partitions of which enough replicas are repaired, and removes them from
 // the batch.
 func (c *collection) purgeMarked(ctx context.Context, repaired replicaSets) error {
-	ring, mark, own := c.s.Version(), kv.Reading(c.plan.Cutoff), c.Replica.Local(false)
+	ring := c.s.Version()
+	mark := kv.Reading(c.plan.Cutoff)
+	own := c.Replica.Local(false)
 	sets := replicaSets{}
 	for p, set := range repaired {
 		if c.marks(p) {
@@ -97,7 +99,8 @@ func (c *collection) agree(ctx context.Context, with *replica.Remote, partitions
 	if c.Replica.Disabled == gcrule.Compare {
 		return partitions
 	}
-	ctx, local := c.withHeadroom(ctx, with), c.Replica.Local(false)
+	ctx = c.withHeadroom(ctx, with)
+	local := c.Replica.Local(false)
 	threshold := func(int) uint64 { return kv.Reading(c.plan.Cutoff) }
 	var budget atomic.Int64
 	budget.Store(maxRewrites)

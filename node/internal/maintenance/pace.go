@@ -86,7 +86,8 @@ func (p *pacer) startOf(current phase, now uint64) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase != current {
-		p.phase, p.start = current, now
+		p.phase = current
+		p.start = now
 	}
 	return p.start
 }
@@ -98,7 +99,8 @@ func (p *pacer) pause(ctx context.Context, took time.Duration, page []kv.Entry) 
 		limit += pausePerEntry + pausePerByte*time.Duration(len(page[i].Value))
 	}
 	p.mu.Lock()
-	now, wait := time.Now(), time.Duration(0)
+	now := time.Now()
+	wait := time.Duration(0)
 	if p.nodes.Busy() {
 		wait = max(0, p.resume.Sub(now)) + min(pauseFactor*took, limit)
 		p.resume = now.Add(wait)

@@ -97,7 +97,8 @@ func (m *Maintenance) Pairs() []antientropy.Pair {
 	var pairs []antientropy.Pair
 	for at, partitions := range shared {
 		if len(partitions) > 0 {
-			local, remote := m.Replica.Local(false), replica.NewRemote(m.Peers, s, &members[at])
+			local := m.Replica.Local(false)
+			remote := replica.NewRemote(m.Peers, s, &members[at])
 			remote.Thresholds = map[int]uint64{}
 			pairs = append(pairs, antientropy.Pair{
 				Local:      m.newTarget(forRepairPull, local, remote),

@@ -178,7 +178,8 @@ func (c *collection) gather(ctx context.Context, p int, fill func(context.Contex
 
 // scan fills the batch, and returns the key to continue with, or nil at the end of the partition.
 func (c *collection) scan(ctx context.Context, p int, from []byte) (next []byte, err error) {
-	began, now := time.Now(), max(c.plan.Cutoff, c.Clock.Now())
+	began := time.Now()
+	now := max(c.plan.Cutoff, c.Clock.Now())
 	err = c.Store.(kv.Scanner).Scan(ctx, p, from, func(e *kv.Entry) bool {
 		if c.full() {
 			next = bytes.Clone(e.Key)
@@ -216,7 +217,11 @@ func (c *collection) addDead(p int, e *kv.Entry) bool {
 
 // flush runs steps 2 to 4 on the batch, and empties it.
 func (c *collection) flush(ctx context.Context) error {
-	defer func() { c.batch, c.count, c.keyBytes = map[int][]kv.Ref{}, 0, 0 }()
+	defer func() {
+		c.batch = map[int][]kv.Ref{}
+		c.count = 0
+		c.keyBytes = 0
+	}()
 	c.plans = map[int]topology.ReplicaPlan{}
 	c.up = replicaSets{}
 	for p := range c.batch {
@@ -262,7 +267,8 @@ func (c *collection) each(ctx context.Context, sets replicaSets, step func(conte
 	// Nothing restarts this timeout. Unlike a deadline, it does not replace the shorter limits of calls and rewrites.
 	ctx, cancel := timelimit.WithHeartbeat(ctx, maxStep)
 	defer cancel()
-	peers, succeeded := map[uint64]*source{}, make(replicaSets, len(sets))
+	peers := map[uint64]*source{}
+	succeeded := make(replicaSets, len(sets))
 	for _, p := range slices.Sorted(maps.Keys(sets)) {
 		succeeded[p] = 0
 		for at, m := range c.plans[p].Members {

@@ -96,7 +96,8 @@ func (c copier) lostReplicas(s *topology.State) bool {
 // copyAll compares each partition with enough sources, and takes over their floors, thresholds and marks. After an
 // error, another call continues where it has stopped.
 func (c copier) copyAll(ctx context.Context, version uint64, tasks []topology.Task) error {
-	failed, began := map[uint64]error{}, c.Ring.State()
+	failed := map[uint64]error{}
+	began := c.Ring.State()
 	for full := false; ; {
 		work, lacking := c.sources(tasks, failed)
 		if len(work) == 0 {

@@ -93,7 +93,8 @@ func (m *Monitor) StoreStats() kv.Stats {
 	if ok && m.Stall.Stalled() == nil {
 		held := c.Stats(m.Clock.Now())
 		internal := min(m.Replica.InternalEntries(), held.Keys)
-		held.Keys, held.Entries = held.Keys-internal, held.Entries-internal
+		held.Keys -= internal
+		held.Entries -= internal
 		m.stored.Store(&held)
 	}
 	if last := m.stored.Load(); last != nil {
@@ -114,12 +115,15 @@ func (m *Monitor) Room() (free, total int64) {
 func (m *Monitor) Own() health.Stats {
 	held := m.StoreStats()
 	out := health.Stats{Keys: held.Keys, Bytes: held.Bytes, Hints: m.Upkeep.Hints()}
-	out.Requests, out.Micros = m.Requests.Load(), m.nanos.Load()/1000
-	out.Repaired, out.StoreBytes = m.Repaired(), held.Resident
+	out.Requests = m.Requests.Load()
+	out.Micros = m.nanos.Load() / 1000
+	out.Repaired = m.Repaired()
+	out.StoreBytes = held.Resident
 	out.Tombstones = max(0, held.Entries-held.Keys)
 	if free, total := m.Room(); total > 0 {
 		out.StoreLimit = min(held.Resident+free, total)
-		out.StoreFree, out.StoreSize = free, total
+		out.StoreFree = free
+		out.StoreSize = total
 	}
 	out.To, out.Coming, out.Moved = m.Upkeep.Transfer()
 	out.Copying = m.Upkeep.Copying()

@@ -220,7 +220,8 @@ func (s *sample) remainder() [derived.Buckets]uint64 {
 // oldestMissed returns the oldest write that one of two listings has and the other lacks.
 func oldestMissed(a, b []kv.Entry) (oldest kv.Version, found bool) {
 	for _, way := range [][2][]kv.Entry{{a, b}, {b, a}} {
-		from, to := way[0], way[1]
+		from := way[0]
+		to := way[1]
 		for i := range from {
 			at, held := slices.BinarySearchFunc(to, from[i].Key, func(e kv.Entry, key []byte) int { return slices.Compare(e.Key, key) })
 			missed := !held || to[at].Version.Compare(from[i].Version) < 0

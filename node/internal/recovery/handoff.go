@@ -80,7 +80,8 @@ func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err erro
 	case r.Self.Keeper.Leftovers() != topology.NoLeftovers:
 		record = r.quarantine.quarantineRecord
 	case s != nil:
-		record.Cluster, record.Flushes = s.Cluster(), r.Replica.FlushTimes()
+		record.Cluster = s.Cluster()
+		record.Flushes = r.Replica.FlushTimes()
 		// A copy that knows no other member has missed the ring that its witness is in.
 		oldCopy := r.Witness.Err() != nil && len(member.Names(s)) > 1
 		knowsRing := oldCopy || errors.Is(cause, ErrLostStore)
@@ -93,6 +94,7 @@ func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err erro
 	if s != nil && s.Overtaken == "" && errors.Is(cause, topology.ErrForsaken) {
 		record.Holders = member.Names(s)
 	}
-	record.Format, record.Storage = quarantineFormat, rand.Uint64()
+	record.Format = quarantineFormat
+	record.Storage = rand.Uint64()
 	return record, err
 }

@@ -73,7 +73,8 @@ func NewNegotiator(ctx context.Context, meta kv.Metadata, cfg member.NegotiatorC
 		if meta == nil {
 			return nil
 		}
-		id.Required, id.Enabled = levels.Required, levels.Enabled
+		id.Required = levels.Required
+		id.Enabled = levels.Enabled
 		return saveIdentity(ctx, meta, id)
 	}
 	saved := membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled}

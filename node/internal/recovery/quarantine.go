@@ -250,8 +250,10 @@ func (r *Manager) setPolicy(policy topology.Leftovers) error {
 // choosePolicy applies rule 2.
 func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 	view := r.Self.Pool.View()
-	stats, up := r.Stats.All(ctx), health.UpIn(view)
-	q, s := r.quarantine, r.Self.Keeper.State()
+	stats := r.Stats.All(ctx)
+	up := health.UpIn(view)
+	q := r.quarantine
+	s := r.Self.Keeper.State()
 	if s == nil || !s.Confirmed {
 		return topology.HoldLeftovers
 	}

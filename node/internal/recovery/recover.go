@@ -69,7 +69,8 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	if kv.Late(ctx) {
 		return peer.Late(r.Self.Name)
 	}
-	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	s := r.Self.Keeper.State()
+	view := r.Self.Pool.View()
 	if s != nil && s.Overtaken != "" {
 		return validate.Errorf(topology.ErrBlocked, "%v", r.Self.NotReady())
 	}
@@ -179,7 +180,8 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	if s == nil {
 		return d
 	}
-	members, up := member.Active(s), health.UpIn(view)
+	members := member.Active(s)
+	up := health.UpIn(view)
 	survivor := slices.ContainsFunc(members, func(m ring.Member) bool { return up(&m) })
 	if survivor && len(d.missing) == 0 && s.Settled() && s.Ring.Copies() == len(members) {
 		d.order = orderMerge
@@ -267,7 +269,8 @@ func (r *Manager) BeforeForce(ctx context.Context, name string) error {
 	if err := r.CheckWritable(ctx); err != nil {
 		return err
 	}
-	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	s := r.Self.Keeper.State()
+	view := r.Self.Pool.View()
 	if slices.Contains(member.Names(s), name) && len(health.Irreplaceable(s, view)) > 0 {
 		_, _ = r.orderAll(ctx, orderMerge) // a node that misses it stays quarantined, and status says so
 	}
@@ -277,7 +280,8 @@ func (r *Manager) BeforeForce(ctx context.Context, name string) error {
 // CheckWritable returns ErrBlocked if a forced removal would leave a surviving member behind in the
 // old generation, because it cannot save the new one.
 func (r *Manager) CheckWritable(ctx context.Context) error {
-	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	s := r.Self.Keeper.State()
+	view := r.Self.Pool.View()
 	if s.Intact(health.UpIn(view)) {
 		return nil // there will be no new generation
 	}

@@ -23,7 +23,8 @@ func (r *Replica) SearchLog(q attempt.Query) (report attempt.Report) {
 // traces serves kv.Trace operations, which look up a key and version in the log of recent writes.
 func (r *Replica) traces(ops []kv.Op, results []kv.Result) {
 	for i := range ops {
-		op, trace := &ops[i], &results[i].Entry.Value
+		op := &ops[i]
+		trace := &results[i].Entry.Value
 		*trace = r.Log.Trace(op.Key, op.Version)
 		if *trace == nil { // The write may be readable but not yet logged.
 			r.latch.exclusive([]uint64{attempt.KeyHash(op.Key)}, func() { *trace = r.Log.Trace(op.Key, op.Version) })

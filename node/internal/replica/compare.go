@@ -174,7 +174,8 @@ func (s *side) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
 	for i, key := range keys {
 		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}
 	}
-	found, errs := make([]kv.Entry, 0, len(keys)), make([]error, 0, len(keys))
+	found := make([]kv.Entry, 0, len(keys))
+	errs := make([]error, 0, len(keys))
 	for i, r := range s.do(ctx, peer.ReplicaReads, ops) {
 		if i > 0 && errors.Is(r.Err, peer.ErrLater) {
 			break

@@ -70,7 +70,8 @@ func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
 		return
 	}
 	for i := range ops {
-		op, result := &ops[i], &results[i]
+		op := &ops[i]
+		result := &results[i]
 		flushed := result.Err == nil && result.Entry.Deleted && result.Entry.Version == r.flushes.times.Load().tombstone(op.Key)
 		if !flushed && !errors.Is(result.Err, kv.ErrNotFound) {
 			r.cache.Touch(op.Key)

@@ -157,9 +157,11 @@ func (r *Replica) flushed(key []byte, v kv.Version) bool {
 // MaskFlushed replaces the result of a store's Get with the tombstone of a flush, if that is newer.
 func (r *Replica) MaskFlushed(key []byte, e *kv.Entry, err *error) {
 	if times := r.flushes.times.Load(); times != nil && times.Covers(key, e.Version) && (*err == nil || errors.Is(*err, kv.ErrNotFound)) {
-		*e, *err = kv.Entry{Key: key, Version: times.tombstone(key), Deleted: true}, nil
+		*e = kv.Entry{Key: key, Version: times.tombstone(key), Deleted: true}
+		*err = nil
 		if r.Floor(key).Time >= e.Version.Time { // a later write may have been evicted, so the floor must be reported
-			*e, *err = kv.Entry{}, kv.ErrNotFound
+			*e = kv.Entry{}
+			*err = kv.ErrNotFound
 		}
 	}
 }

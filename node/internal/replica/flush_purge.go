@@ -129,7 +129,8 @@ func (r *Replica) nextPurgeBatch(requests *activity.Detector) int {
 
 // purgeRefs purges entries, updates the digests, and returns how many were there.
 func (r *Replica) purgeRefs(ctx context.Context, store kv.Purger, refs []kv.Ref) (count int64, err error) {
-	of, purged := make([]int, len(refs)), make([]bool, len(refs))
+	of := make([]int, len(refs))
+	purged := make([]bool, len(refs))
 	for i := range refs {
 		of[i] = kv.Partition(refs[i].Key, r.partitions)
 		r.trees.Begin(of[i])

@@ -11,7 +11,8 @@ import (
 // have been given since the entries were admitted.
 func (r *Replica) checkApplied(entries []kv.Entry, applied []kv.Applied) {
 	for i := range entries {
-		e, a := &entries[i], &applied[i]
+		e := &entries[i]
+		a := &applied[i]
 		if a.Held.IsZero() { // The store has not considered the entry.
 			continue
 		}

@@ -103,7 +103,8 @@ func (l *Lacks) load(ctx context.Context) error {
 // Watch logs when this node starts missing writes and when it has caught up, and persists that state, until ctx
 // is done. It polls lacking, which returns the reason that writes are missing, or nil.
 func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() error) error {
-	known, saved := false, lacking() != nil
+	known := false
+	saved := lacking() != nil
 	spec := task.Spec{Name: "saving the missing-writes flag", Warning: "cannot save the missing-writes flag"}
 	task.New(ctx, logger, spec).Run(task.Schedule{Every: time.Second, NoBackoff: true}, func(ctx context.Context) error {
 		why := lacking()

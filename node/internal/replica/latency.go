@@ -39,7 +39,8 @@ func (d *StallDetector) WriteLatency() time.Duration {
 	var sum, count time.Duration
 	for _, s := range d.recent.saves {
 		if !s.old() {
-			sum, count = sum+s.ended.Sub(s.began), count+1
+			sum += s.ended.Sub(s.began)
+			count++
 		}
 	}
 	return max(sum/max(count, 1), (sum+d.Silent())/(count+1))

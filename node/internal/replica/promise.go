@@ -210,7 +210,9 @@ func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, result
 // least as high. Its result then has the conflicting version. room limits the values; see peer.Call.Room.
 func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result, room int) {
 	gets := make([]kv.Op, 0, len(ops))
-	covered, single := uint64(0), false // see Promises.save
+	// These are the arguments for Promises.save.
+	covered := uint64(0)
+	single := false
 	r.latch.exclusive(keyHashes(ops), func() {
 		s := r.keeper.State()
 		for i := range ops {

@@ -54,7 +54,8 @@ func loadPromises(ctx context.Context, meta kv.Metadata, now time.Time) (*Promis
 		}
 	}
 	p.ceiling.Store(ceiling)
-	p.listed, p.paged = len(list) > 0, len(paged) > 0
+	p.listed = len(list) > 0
+	p.paged = len(paged) > 0
 	return p, nil
 }
 

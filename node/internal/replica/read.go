@@ -100,7 +100,9 @@ func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Res
 			return
 		}
 		n = min(n, len(ops))
-		keys, found, errs := make([][]byte, n), make([]kv.Entry, n), make([]error, n)
+		keys := make([][]byte, n)
+		found := make([]kv.Entry, n)
+		errs := make([]error, n)
 		for i := range keys {
 			keys[i] = ops[i].Key
 		}
@@ -180,7 +182,8 @@ func (r *Replica) RecallWithin(ctx context.Context, ops []kv.Op, results []kv.Re
 	if r.readCached(ops, results, room) {
 		return
 	}
-	mine, found := slices.Clone(ops), make([]kv.Result, len(ops))
+	mine := slices.Clone(ops)
+	found := make([]kv.Result, len(ops))
 	for i := range mine {
 		mine[i].Key = bytes.Clone(mine[i].Key)
 	}

@@ -223,7 +223,9 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		for end < len(call.Ops) && call.Ops[end].Verb == call.Ops[i].Verb {
 			end++
 		}
-		switch ops, results := call.Ops[i:end], call.Results[i:end]; ops[0].Verb {
+		ops := call.Ops[i:end]
+		results := call.Results[i:end]
+		switch ops[0].Verb {
 		case kv.Apply:
 			r.Apply(ctx, call.Ring, ops, results)
 		case kv.Promise:

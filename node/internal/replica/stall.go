@@ -72,7 +72,8 @@ type probe struct {
 
 // SaveMeta implements [kv.Metadata].
 func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
-	d, began := p.d, time.Now()
+	d := p.d
+	began := time.Now()
 	d.silentSince.CompareAndSwap(0, int64(time.Since(d.made)))
 	err := p.Metadata.SaveMeta(ctx, name, data)
 	if errors.Is(err, kv.ErrUnavailable) {

@@ -77,7 +77,8 @@ func (c *Evictor) ShareAccess(key []byte, to *topology.ReplicaPlan, answers []qu
 func (c *Evictor) sendAccesses(to *ring.Member) {
 	for {
 		time.Sleep(accessDelay)
-		ops, s := c.accesses.take(to.Storage), c.Self.Keeper.State()
+		ops := c.accesses.take(to.Storage)
+		s := c.Self.Keeper.State()
 		if len(ops) == 0 {
 			return
 		}

@@ -105,7 +105,8 @@ func (s *state) takeSwitches(now time.Time) (switches []Switch) {
 	recent := now.Add(-s.timeout() / 2) // the timeout may have passed on another node first
 	for _, name := range slices.Sorted(maps.Keys(s.names)) {
 		slot := slotOf(name)
-		from, to := was.addrs[slot], s.announced.addrs[slot]
+		from := was.addrs[slot]
+		to := s.announced.addrs[slot]
 		if from != "" && from != to {
 			switches = append(switches, Switch{
 				Name: name, From: from, To: to, Epoch: s.slots[slot].Epoch, Quorum: s.quorum(), Failed: !s.serves(was.nodes[slot], recent),
@@ -145,7 +146,8 @@ func (s *state) takePeerEvents(now time.Time) (events []peerEvent) {
 func (s *state) recordFirstAssignments() {
 	for slot, a := range s.slots {
 		if s.announced.addrs[slot] == "" && s.announced.nodes[slot] != s.self {
-			s.announced.nodes[slot], s.announced.addrs[slot] = a.Node, s.beats[a.Node].Addr
+			s.announced.nodes[slot] = a.Node
+			s.announced.addrs[slot] = s.beats[a.Node].Addr
 		}
 	}
 }

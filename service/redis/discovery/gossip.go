@@ -63,7 +63,8 @@ func (s *state) merge(m *message, now time.Time) {
 		s.renew(node, now.Add(-max(0, age)))
 	}
 	for slot := range s.slots {
-		a, old := m.Slots[slot], s.slots[slot]
+		a := m.Slots[slot]
+		old := s.slots[slot]
 		winsTie := a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node)
 		if a.Epoch > old.Epoch || winsTie {
 			s.slots[slot] = a
@@ -105,7 +106,8 @@ func (s *Sentinel) serve(_ context.Context, m message) (message, error) {
 func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
 	s.mu.Lock()
 	others := slices.DeleteFunc(slices.Clone(s.members), func(m Member) bool { return m.Name == s.self || !m.Up })
-	out, timeout := s.message(time.Now()), s.timeout()
+	out := s.message(time.Now())
+	timeout := s.timeout()
 	s.mu.Unlock()
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	// Each answer is merged as it arrives, so that a silent member delays no other. A failure shows as silence.

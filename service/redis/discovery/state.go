@@ -102,7 +102,8 @@ func (s *state) timeout() time.Duration {
 
 // hearsMajority reports whether a majority has sent heartbeats after a time, and this node's own calls succeed.
 func (s *state) hearsMajority(after time.Time) bool {
-	heard, direct := 0, len(s.members) == 1 || s.answered.After(after)
+	heard := 0
+	direct := len(s.members) == 1 || s.answered.After(after)
 	for _, m := range s.members {
 		if m.Name == s.self || s.beats[m.Name].heard.After(after) {
 			heard++
@@ -117,7 +118,8 @@ func (s *state) wasPaused(now time.Time) bool { return now.Sub(s.lastBeat) > s.t
 // checkPause starts over after a pause of this process, which explains any silence.
 func (s *state) checkPause(now time.Time) {
 	if s.wasPaused(now) {
-		s.began, s.majorityAt = now, time.Time{}
+		s.began = now
+		s.majorityAt = time.Time{}
 	}
 	s.lastBeat = now
 }
@@ -134,9 +136,11 @@ func (s *state) setMembers(members []Member, now time.Time) {
 func (s *state) checkMajority(now time.Time) {
 	switch {
 	case s.hearsMajority(now.Add(-s.timeout())):
-		s.majorityAt, s.isolatedAt = cmp.Or(s.majorityAt, now), time.Time{}
+		s.majorityAt = cmp.Or(s.majorityAt, now)
+		s.isolatedAt = time.Time{}
 	case now.Sub(s.began) > s.timeout() && !s.wasPaused(now):
-		s.majorityAt, s.isolatedAt = time.Time{}, cmp.Or(s.isolatedAt, now)
+		s.majorityAt = time.Time{}
+		s.isolatedAt = cmp.Or(s.isolatedAt, now)
 	default:
 		s.majorityAt = time.Time{}
 	}

@@ -73,7 +73,8 @@ func (c *receiverCache) invalidate(which []uint16) {
 // Announce invalidates the counts that other members have cached for channels or patterns. Call it
 // after changing subscriptions to them. Unless scripts are counting their receivers, it sends nothing.
 func (r *Roster) Announce(ctx context.Context, k Kind, names [][]byte) {
-	c, q := &r.cache, Query{Verb: invalidate}
+	c := &r.cache
+	q := Query{Verb: invalidate}
 	now := int64(c.now())
 	if c.lastLent.Load() <= now {
 		return
@@ -99,7 +100,8 @@ func (r *Roster) Announce(ctx context.Context, k Kind, names [][]byte) {
 // must be asked first, it calls wait with a function that blocks until they have answered, and returns
 // wait's error. A wait that does not call its function must fail; the count is then cached soon.
 func (r *Roster) Receivers(k Kind, channel []byte, wait func(func(context.Context)) error) (int, error) {
-	c, hash := &r.cache, channelHash(k, channel)
+	c := &r.cache
+	hash := channelHash(k, channel)
 	c.mu.Lock()
 	cached, found := c.counts[hash]
 	version := c.versions[hash%slots]
@@ -131,7 +133,9 @@ func (r *Roster) fetch(k Kind, channel []byte, version uint32) <-chan singleflig
 	if len(members) == 0 {
 		return nil
 	}
-	c, hash, q := &r.cache, channelHash(k, channel), Query{Verb: Receivers, Kind: k, Args: [][]byte{slices.Clone(channel)}}
+	c := &r.cache
+	hash := channelHash(k, channel)
+	q := Query{Verb: Receivers, Kind: k, Args: [][]byte{slices.Clone(channel)}}
 	return c.fetches.DoChan(fmt.Sprint(hash, version), func() (any, error) {
 		asked := c.now()
 		sums, err := r.sum(context.Background(), members, &q, 1)

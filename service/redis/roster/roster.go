@@ -231,7 +231,8 @@ func (r *Roster) List(ctx context.Context, q Query, reserve func(bytes int) erro
 	answers, err := r.ask(ctx, r.listing, members, &q)
 	total := 0
 	for _, a := range answers {
-		items, total = append(items, a.Items...), total+a.Bytes
+		items = append(items, a.Items...)
+		total += a.Bytes
 	}
 	if err == nil && total > smallBytes {
 		err = reserve(total)
