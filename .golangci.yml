@@ -5,6 +5,7 @@ linters:
     - bodyclose
     - errcheck
     - errorlint
+    - gocritic
     - govet
     - ineffassign
     - intrange
@@ -17,6 +18,9 @@ linters:
     - unused
     - wastedassign
   settings:
+    gocritic:
+      disable-all: true
+      enabled-checks: [initClause] # an effect that hides in an if or a switch
     revive:
       rules:
         - name: exported

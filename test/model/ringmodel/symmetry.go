@@ -17,7 +17,7 @@ func (m *model) symmetries() []renaming {
 			for b := range a {
 				if m.sameRole(a, b) {
 					swapped := r
-					swapped[a], swapped[b] = r[b], r[a]
+					swapped[a], swapped[b] = swapped[b], swapped[a]
 					all = append(all, swapped)
 				}
 			}
