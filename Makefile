@@ -10,6 +10,10 @@ EXAMPLE = examples/boltstore
 # The linker would discard DWARF, so the compiler generates none.
 export CGO_ENABLED = 0
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+# Only tests and benchmarks use go-redis, and optimizing it takes as long as compiling Pebble. Benchmarks need that.
+ifeq ($(filter bench%,$(MAKECMDGOALS)),)
+GOFLAGS += "-gcflags=github.com/redis/go-redis/...=-N -l -dwarf=false"
+endif
 
 # The timeout allows for a busy machine. make lint runs go vet.
 TEST_FLAGS = -vet=off -timeout 30m $(if $(CHECK_TIMES),-exec '"$(CURDIR)/.ci/timed" test -')
@@ -33,7 +37,7 @@ help:
 	@echo 'make test       runs the quick unit tests and some simulations; PKG=./node/peer selects packages'
 	@echo 'make sim        runs all simulations; TEST=name and SEED=number repeat one'
 	@echo 'make e2e        tests real processes; TEST=regexp selects tests'
-	@echo 'make lint       runs go vet and golangci-lint'
+	@echo 'make lint       runs go vet, golangci-lint and the check for packed statements'
 	@echo 'make check      runs what every change must pass'
 	@echo 'make check-all  runs what a release must pass'
 	@echo 'make docs       regenerates the references of flags, metrics and alerts, and the quoted figures'
@@ -90,6 +94,7 @@ fmt:
 	cd $(EXAMPLE) && $(GO) mod tidy -diff
 
 lint:
+	$(GO) run ./test/tool/stylecheck
 	$(GO) vet -tags long ./...
 	$(GO) run $(LINT) run --build-tags long --disable govet ./...
 	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it

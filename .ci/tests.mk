@@ -1,6 +1,6 @@
 # The Makefile includes this file. It has the lists of tests, the stages of make check, and the parts of make soak.
 
-.PHONY: test-sim test-units test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build race-cpus cgo
+.PHONY: test-sim test-units test-others test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build race-cpus cgo
 .PHONY: e2e-quick release-binaries samples heavy check-stages workflows vuln list-soak
 
 ## Required packages
@@ -17,8 +17,11 @@ CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:
 ## Unit tests and simulations
 
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
-# The model checks and the tests of the stores' test suite are left to test-full.
-QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|test/model/.*)$$')
+# make test has the packages on a request's path, and the command line, whose tests start real nodes.
+QUICK_PACKAGES = ./cmd/thunderdb ./client ./httpapi ./redisapi ./service/... ./txn/... ./node/internal/... ./node/peer ./membership ./ring ./kv ./kv/memorykv
+QUICK_UNITS = $$($(GO) list $(QUICK_PACKAGES))
+# make check adds the rest. The model checks and the tests of the stores' test suite are left to test-full.
+OTHER_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|test/model/.*)$$' | grep -vxF "$(QUICK_UNITS)")
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
 # The tag makes the product check its invariants.
 UNIT_ENV = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions'
@@ -37,6 +40,10 @@ test-sim:
 
 test-units:
 	@$(call unit_tests,$(QUICK_UNITS)) -short
+
+test-others: servers # the quick tests of the packages that make test omits
+	@$(UNIT_ENV) .ci/compile $(OTHER_UNITS)
+	@$(call unit_tests,$(OTHER_UNITS)) -short
 
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(UNIT_ENV) .ci/compile $(UNITS)
@@ -137,7 +144,7 @@ heavy: tools # heavy clients on small nodes, and counters and clients through fa
 
 # Tests that depend on real time run one stage after the other. Work that cannot fail by being slow
 # uses the CPU that they leave, and prints its output last.
-check: export CHECK_TIMED = test example deploycheck e2e-quick race-quick
+check: export CHECK_TIMED = test test-others example deploycheck e2e-quick race-quick
 check: export CHECK_UNTIMED = apidiff race-quick-build lint workflows sim-quick
 check-all: export CHECK_TIMED = test-full example deploycheck e2e heavy race race-cpus cgo
 check-all: export CHECK_UNTIMED = apidiff race-build lint workflows sim
