@@ -144,10 +144,10 @@ func (x expansion) read(key int, name string) {
 	if !x.usable(s.stored[key]) {
 		return
 	}
-	switch {
-	case s.reads[key] == 0:
+	switch s.reads[key] {
+	case 0:
 		x.readFirst(key, name)
-	case s.reads[key] == 1:
+	case 1:
 		x.validate(key, name)
 	}
 }

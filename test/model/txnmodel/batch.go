@@ -92,10 +92,10 @@ func (m *model) stepBatch(s *state, i int) {
 	if claiming {
 		return
 	}
-	switch {
-	case x.phase == executing:
+	switch x.phase {
+	case executing:
 		m.checkExpiry(*s, i, op, p)
-	case x.phase == validating:
+	case validating:
 		m.validate(s, i, op, p)
 	default:
 		m.commit(s, i, p)
