@@ -34,7 +34,7 @@ build: # the static binary, bin/thunderdb, and the licences that go with it
 
 help:
 	@echo 'make build      builds bin/thunderdb'
-	@echo 'make test       runs the quick unit tests and some simulations; PKG=./node/peer selects packages'
+	@echo 'make test       runs the main quick tests and some simulations; PKG=./node/peer selects packages'
 	@echo 'make sim        runs all simulations; TEST=name and SEED=number repeat one'
 	@echo 'make e2e        tests real processes; TEST=regexp selects tests'
 	@echo 'make lint       runs go vet, golangci-lint and the check for packed statements'
@@ -55,7 +55,7 @@ given = $(if $(filter command line,$(origin $(1))),$($(1)))
 quoted = '$(subst ','\'',$(1))'
 
 ifeq ($(call given,PKG),)
-test: servers # the quick unit tests and some simulations: minutes, with an empty cache too
+test: servers # the quick tests of QUICK_PACKAGES and some simulations: five minutes, with an empty cache too
 	@$(UNIT_ENV) .ci/compile $(QUICK_UNITS) ./node/nodetest
 	@$(MAKE) --no-print-directory -j2 test-sim test-units
 else

@@ -41,9 +41,9 @@ test-sim:
 test-units:
 	@$(call unit_tests,$(QUICK_UNITS)) -short
 
-test-others: servers # the quick tests of the packages that make test omits
+test-others: servers # the quick tests of the packages that make test omits, except for their simulations, which sim-quick runs
 	@$(UNIT_ENV) .ci/compile $(OTHER_UNITS)
-	@$(call unit_tests,$(OTHER_UNITS)) -short
+	@NODETEST_MODE=skip $(call unit_tests,$(OTHER_UNITS)) -short
 
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(UNIT_ENV) .ci/compile $(UNITS)
@@ -123,8 +123,8 @@ E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFol
 E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+|Dashboard.+
 # Of the samples of the releases, the stopped clusters, backups and exports remain.
 E2E_EXTRA := $(E2E_EXTRA)|(OpensAMajority|OpensThe(Killed|Grouped)|MarksOfEach|Resumes(The|ANew)Backup|ContinuesThe(Repairs|BackupChains)).+
-e2e-quick: tools release-binaries # the same without E2E_EXTRA
-	$(E2E_RUN) -skip '$(RUN_ALONE)|^Test($(E2E_EXTRA))$$' -long '^TestCompose$$'
+e2e-quick: tools release-binaries # the same without E2E_EXTRA, and without compiling the program again for the image
+	E2E_PREBUILT_IMAGE=1 $(E2E_RUN) -skip '$(RUN_ALONE)|^Test($(E2E_EXTRA))$$' -long '^TestCompose$$'
 
 # A test would build it itself, but the compiler could then starve other tests.
 release-binaries: # builds the last release, unless it is cached or missing from a shallow clone
