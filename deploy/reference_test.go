@@ -28,7 +28,7 @@ func TestMetricsReferenceIsCurrent(t *testing.T) {
 	const page = "../docs/reference/metrics.md"
 	want := referenceIntro + metricsReference(t) + alertsReference(t)
 	for name, file := range definedNames(t) {
-		if !strings.Contains(want, "\n| `"+name+"` |") && !strings.Contains(want, "\n### "+name+"\n") {
+		if !strings.Contains(want, "\n| `"+name+"` |") {
 			t.Errorf("%s defines %s, which the reference would miss; add a metric's condition to metricGroups, or move an alert to %s", file, name, rules)
 		}
 	}
@@ -45,11 +45,9 @@ func TestMetricsReferenceIsCurrent(t *testing.T) {
 func TestReferenceHasEachAlertSummaryOnce(t *testing.T) {
 	t.Parallel()
 	text := alertsReference(t)
-	_, sections, _ := strings.Cut(text, "\n### ")
 	for _, rule := range readAlertRules(t) {
-		summary := withPlaceholders(rule.Annotations.Summary)
-		if strings.Count(text, summary) != strings.Count(sections, summary) || !strings.Contains(sections, summary) {
-			t.Errorf("the summary of %s must be in its section, and not in the table", rule.Alert)
+		if n := strings.Count(text, withPlaceholders(rule.Annotations.Summary)); n != 1 {
+			t.Errorf("the summary of %s is in the reference %d times", rule.Alert, n)
 		}
 	}
 }
@@ -122,18 +120,18 @@ func labelNames(labels string) string {
 const alertsIntro = `
 ## Alerts
 
-These are the [alert rules](../../deploy/prometheus/thunderdb.rules.yml). A critical alert means that requests fail now or will within
-hours, so page someone. Handle a warning in working hours. An alert fires once its expression has held for the time shown.
+A critical alert means that requests fail now or will within hours, so page someone. Handle a warning in working hours.
+An alert fires once its [expression](../../deploy/prometheus/thunderdb.rules.yml) has held for the time shown.
 Prometheus fills in the words in italics.
 
-| Alert | Severity |
-| --- | --- |
+| Alert | Severity | After | Meaning and remedy |
+| --- | --- | --- | --- |
 `
 
 type alertRule struct {
-	Alert, Expr, For string
-	Labels           struct{ Severity string }
-	Annotations      struct{ Summary, Description string }
+	Alert, For  string
+	Labels      struct{ Severity string }
+	Annotations struct{ Summary, Description string }
 }
 
 func readAlertRules(t *testing.T) (all []alertRule) {
@@ -148,22 +146,16 @@ func readAlertRules(t *testing.T) (all []alertRule) {
 }
 
 func alertsReference(t *testing.T) string {
-	var index, sections string
+	text := alertsIntro
 	for _, rule := range readAlertRules(t) {
 		summary := withPlaceholders(rule.Annotations.Summary)
 		advice := withPlaceholders(rule.Annotations.Description)
 		if slices.Contains([]string{rule.Labels.Severity, summary, advice}, "") {
 			t.Errorf("the alert %q lacks a severity, a summary or a description", rule.Alert)
 		}
-		delay := "at once"
-		if rule.For != "" {
-			delay = "after " + rule.For
-		}
-		index += fmt.Sprintf("| [%s](#%s) | %s |\n", rule.Alert, strings.ToLower(rule.Alert), rule.Labels.Severity)
-		sections += fmt.Sprintf("\n### %s\n\n%s %s\n\nIt fires %s, with the severity %s:\n\n```promql\n%s\n```\n",
-			rule.Alert, summary, advice, delay, rule.Labels.Severity, strings.TrimSpace(rule.Expr))
+		text += fmt.Sprintf("| `%s` | %s | %s | %s %s |\n", rule.Alert, rule.Labels.Severity, cmp.Or(rule.For, "0s"), summary, advice)
 	}
-	return alertsIntro + index + sections
+	return text
 }
 
 var (
