@@ -17,8 +17,9 @@ CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:
 ## Unit tests and simulations
 
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
-# make test has the packages on a request's path, and the command line, whose tests start real nodes.
-QUICK_PACKAGES = ./cmd/thunderdb ./client ./httpapi ./redisapi ./service/... ./txn/... ./node/internal/... ./node/peer ./membership ./ring ./kv ./kv/memorykv
+# make test has the main packages on a request's path, and the command line, whose tests start real nodes.
+QUICK_PACKAGES = ./cmd/thunderdb ./client ./httpapi ./redisapi ./service ./service/redis/command ./txn/...
+QUICK_PACKAGES += $(addprefix ./node/,peer internal/coordinator internal/caspaxos internal/replica) ./membership ./kv/memorykv
 QUICK_UNITS = $$($(GO) list $(QUICK_PACKAGES))
 # make check adds the rest. The model checks and the tests of the stores' test suite are left to test-full.
 OTHER_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|test/model/.*)$$' | grep -vxF "$(QUICK_UNITS)")
