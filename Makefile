@@ -10,7 +10,7 @@ EXAMPLE = examples/boltstore
 # The linker would discard DWARF, so the compiler generates none.
 export CGO_ENABLED = 0
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
-# Only tests and benchmarks use go-redis, and optimizing it takes as long as compiling Pebble. Benchmarks need that.
+# Optimizing go-redis takes as long as compiling Pebble. The product does not use it, so only benchmarks get it optimized.
 ifeq ($(filter bench%,$(MAKECMDGOALS)),)
 GOFLAGS += "-gcflags=github.com/redis/go-redis/...=-N -l -dwarf=false"
 endif

@@ -149,7 +149,7 @@ func converse(ctx context.Context, n *node, questions ...question) (refused erro
 			return fmt.Errorf("reply %d: %w", i, err)
 		}
 		refused = cmp.Or(refused, in.refused)
-		if in.refused == errEvicted { //nolint:errorlint // it is never wrapped
+		if errors.Is(in.refused, errEvicted) {
 			break
 		}
 	}

@@ -98,7 +98,11 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 // List returns a page of keys in the order of partitions. It replaces claims, as a node does.
 func (n *Node) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	page := n.list(req)
-	page.Entries = n.Resolve(ctx, page.Entries, req.Values)
+	entries, err := n.resolve(ctx, page.Entries, req.Values)
+	if err != nil {
+		return node.Page{}, err
+	}
+	page.Entries = entries
 	return page, nil
 }
 
@@ -115,14 +119,17 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 	return nil
 }
 
-// Resolve returns the committed state of listed entries, without those that a transaction has deleted.
-func (n *Node) Resolve(ctx context.Context, listed []node.Listed, withValues bool) []node.Listed {
+// resolve returns the committed state of listed entries, without those that a transaction has deleted.
+func (n *Node) resolve(ctx context.Context, listed []node.Listed, withValues bool) ([]node.Listed, error) {
 	var resolved []node.Listed
 	for _, e := range listed {
 		if claim.Is(&e.Entry) {
 			reply := n.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: storedKey(&e)}}, nil)
 			if errors.Is(reply.Err, kv.ErrNotFound) {
 				continue
+			}
+			if reply.Err != nil {
+				return nil, reply.Err
 			}
 			reply.Entry.Key = e.Key
 			e.Entry = reply.Entry
@@ -133,7 +140,7 @@ func (n *Node) Resolve(ctx context.Context, listed []node.Listed, withValues boo
 		}
 		resolved = append(resolved, e)
 	}
-	return resolved
+	return resolved, nil
 }
 
 // Count has no counts, so the service lists the keys.
