@@ -154,7 +154,7 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
 # Parts that + joins run at once: memory waits for a minute, while disk is still loading its data.
 PARTS = requests etcd listing cold ycsb transactions roundtrips queue volume scaleout memory+disk
-bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 40 minutes, on Linux, as root
+bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about an hour, on Linux, as root
 	@.ci/install install strace:strace $(QUEUE_CLIENTS)
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; \
