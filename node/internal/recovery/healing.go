@@ -53,7 +53,7 @@ type Healer struct {
 
 	mu         sync.Mutex // guards what follows
 	accepted   []int      // These partitions await a recovery, or are in one.
-	hindrance  error      // It is why the last attempt has left partitions closed.
+	hindrance  error      // It is why the last uninterrupted attempt has left partitions closed.
 	progressed time.Time  // It is zero while no partition is closed.
 	attempted  []int      // The last attempt was for these partitions.
 	absent     []absence  // These replicas of them were down.
@@ -272,7 +272,11 @@ func (h *Healer) noteRepaired(partitions []int) {
 func (h *Healer) noteOutcome(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.hindrance = err
+	// A rebalance that advances interrupts the attempt, which then says nothing about the next one.
+	interrupted := errors.Is(err, errRingChanged) || errors.Is(err, context.Canceled)
+	if !interrupted {
+		h.hindrance = err
+	}
 	h.accepted = slices.DeleteFunc(h.accepted, func(p int) bool { return !h.gate().IsClosed(p) })
 	switch {
 	case len(h.gate().Closed()) == 0:
