@@ -53,7 +53,7 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 				return err
 			}
 			if b.Fallback != "" {
-				cmd.PrintErrln("took a full backup because", b.Fallback)
+				cmd.PrintErrln("warning: took a full backup because", b.Fallback)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s, %s in %s, %.2f s\n",
 				b.Name, backupType(b), recordsOf(b.Records()), bytesOf(b.Size()), time.Since(began).Seconds())

@@ -88,7 +88,7 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 	case totals.Typed > 0 && !from.hasFormat:
 		return fmt.Errorf("an RDB file would lose the content types of %d of %d keys; to accept that, add --format rdb", totals.Typed, totals.Keys)
 	case totals.FieldTTLs > 0:
-		bar.message(fmt.Sprintf("only Redis 7.4 and later load this file, because it has field TTLs in %s (first: %s); "+
+		bar.message(fmt.Sprintf("warning: only Redis 7.4 and later load this file, because it has field TTLs in %s (first: %s); "+
 			"for older versions or Valkey, remove them with HPERSIST and export again",
 			english.Plural(int(totals.FieldTTLs), "hash", "hashes"), totals.FirstFieldTTL))
 	}
