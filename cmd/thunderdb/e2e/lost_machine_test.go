@@ -24,7 +24,7 @@ const (
 // This test allows for a slow machine. TestFailoverRecipes holds the same clients to the manual's limit.
 func TestOwnClientSurvivesALostMachine(t *testing.T) {
 	t.Parallel()
-	newFailoverSite(t).loseMachine(ownClientSpecs(t), time.Minute)
+	newFailoverSite(t).loseMachine(ownClientSpecs(t, binary), time.Minute)
 }
 
 func TestCLISendsNoWriteToAFrozenNode(t *testing.T) {
@@ -56,7 +56,8 @@ func TestFailoverRecipes(t *testing.T) {
 	startProgram(t, slices.Concat(s.inside, balancer), ".", filepath.Join(t.TempDir(), "log"), nil)
 	rqWorker := `while :; do rq worker -w rq.SimpleWorker --url "redis://:$TOKEN@127.0.0.1"; done`
 	s.loseMachine(slices.Concat(
-		ownClientSpecs(t),
+		// A write that is in flight when its node vanishes waits for 10 s, so the CLI needs a deadline, as the Go programs have.
+		ownClientSpecs(t, "timeout", "--foreground", "5", binary),
 		sentinelSpecs(t, []string{"unplug"}),
 		specsOf([]string{testExecutable(t)}, "go-redis cluster", "go-redis DNS", "rueidis cluster", "rueidis DNS", "redigo DNS"),
 		specsOf([]string{debianPython, "recipes.py"}, "redis-py cluster", "redis-py DNS", "redis-py balancer", "django-redis DNS", "HTTP balancer"),
@@ -67,10 +68,11 @@ func TestFailoverRecipes(t *testing.T) {
 	), 10*time.Second)
 }
 
-func ownClientSpecs(t *testing.T) []appSpec {
+// ownClientSpecs returns the applications that use the Go client, and one that runs the command cli for each write.
+func ownClientSpecs(t *testing.T, cli ...string) []appSpec {
 	return slices.Concat(
 		specsOf([]string{testExecutable(t)}, "Go", "Go first program", "Go owner routing", "Go import", "Go watch"),
-		specsOf([]string{"bash", "recipes.sh", binary}, "CLI"),
+		specsOf(append([]string{"bash", "recipes.sh"}, cli...), "CLI"),
 	)
 }
 

@@ -1,9 +1,8 @@
-# Starts a process for each write; sentinel_test.go describes the input and output. The argument is the thunderdb binary.
-thunderdb=$1
+# Starts a process for each write; sentinel_test.go describes the input and output. The arguments run thunderdb.
+thunderdb=("$@")
 
-# A write that is in flight when its node vanishes waits for 10 s. Like the programs in Go, this one has a shorter deadline.
 put_with_CLI() {
-  timeout --foreground 5 "$thunderdb" put "cli:$1" 1 --addr "${SENTINELS// /:8080,}:8080"
+  "${thunderdb[@]}" put "cli:$1" 1 --addr "${SENTINELS// /:8080,}:8080"
 }
 
 put_with_curl() {
