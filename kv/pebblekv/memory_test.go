@@ -34,15 +34,16 @@ func TestHeadsLeaveMemoryForFiltersAndMemtables(t *testing.T) {
 
 func TestUsualMemtablesTakeNothingFromTheCache(t *testing.T) {
 	t.Parallel()
-	const cache, memTable = 256 << 20, 32 << 20
+	const cache, memTable = 8 << 20, 2 << 20
 	m := newCacheMemory(cache, memTable)
 	defer m.blocks.Unref()
 	if with, without := m.headLimit(2*memTable, counts{}), m.headLimit(0, counts{}); with != without {
 		t.Errorf("two memtables lower the limit of the heads from %d to %d bytes", without, with)
 	}
-	if got := m.blocks.MaxSize(); got != cache+2*memTable {
-		t.Errorf("the block cache has %d bytes for itself and two memtables", got)
-	}
+	release := m.blocks.Reserve(2 * memTable) // Pebble charges its memtables in this way.
+	defer release()
+	m.allowFor(2 * memTable)
+	checkCapacity(t, m.blocks, cache)
 }
 
 func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
@@ -70,26 +71,35 @@ func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
 // If an upgrade of Pebble fails this test, newBlockCache needs another way to choose the number of shards.
 func TestPebbleEnlargesACacheByANegativeReservation(t *testing.T) {
 	t.Parallel()
-	const created, enlarged, valueBytes = 1 << 20, 8 << 20, 16 << 10
+	const created, enlarged = 1 << 20, 8 << 20
 	blocks := pebble.NewCache(created)
 	defer blocks.Unref()
 	enlargeCache(blocks, enlarged)
+	checkCapacity(t, blocks, enlarged)
+}
+
+// checkCapacity fills a block cache, and requires that it then holds about want bytes. The cache's MaxSize ignores
+// reservations, so it is wrong on machines where newBlockCache enlarges the cache.
+func checkCapacity(t *testing.T, blocks *pebble.Cache, want int64) {
+	t.Helper()
+	const valueBytes = 16 << 10
+	values := 2 * want / valueBytes
 	db, err := pebble.Open("store", &pebble.Options{FS: vfs.NewMem(), Cache: blocks, MemTableSize: 256 << 10, DisableAutomaticCompactions: true})
 	must(t, err)
 	defer db.Close()
 
 	batch := db.NewBatch()
-	for i := range 2 * enlarged / valueBytes {
+	for i := range values {
 		must(t, batch.Set(fmt.Append(nil, i), make([]byte, valueBytes), nil))
 	}
 	must(t, batch.Commit(pebble.NoSync))
 	must(t, db.Flush())
-	for i := range 2 * enlarged / valueBytes {
+	for i := range values {
 		_, value, err := db.Get(fmt.Append(nil, i))
 		must(t, err)
 		must(t, value.Close())
 	}
-	if cached := blocks.Size(); cached < enlarged*3/4 || cached > enlarged*5/4 {
-		t.Errorf("after reading twice its size, a cache of %d bytes holds %d", enlarged, cached)
+	if cached := blocks.Size(); cached < want*3/4 || cached > want*5/4 {
+		t.Errorf("after reading twice its size, a cache of %d bytes holds %d", want, cached)
 	}
 }
