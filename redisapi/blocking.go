@@ -52,12 +52,14 @@ type waiter struct {
 	began   time.Time
 	reason  error // replaces the reply to a timeout; guarded by c.mu while it is waiting
 
-	gone, expired chan struct{} // nil until it watches the connection
-	expire        func()
-	left          bool // gone is closed
-	timer         *time.Timer
-	reading       sync.WaitGroup
-	ending        chan struct{}
+	expired chan struct{} // nil until the command has blocked
+	expire  func()
+	timer   *time.Timer
+
+	gone    chan struct{} // nil until it watches the connection
+	left    bool          // gone is closed
+	reading sync.WaitGroup
+	ending  chan struct{}
 }
 
 // Gone implements txn.Waiter.
@@ -68,9 +70,7 @@ func (w *waiter) Gone() <-chan struct{} {
 	c := w.c
 	c.out.Flush() // the replies to earlier commands
 	w.gone = make(chan struct{})
-	w.expired = make(chan struct{})
 	w.ending = make(chan struct{})
-	w.expire = sync.OnceFunc(func() { close(w.expired) })
 	c.subs.yield()
 	w.reading.Go(func() {
 		for c.backlog.grow(c.s.maxPipeline()) {
@@ -92,7 +92,10 @@ func (w *waiter) Gone() <-chan struct{} {
 
 // Expired implements txn.Waiter.
 func (w *waiter) Expired() <-chan struct{} {
-	w.Gone()
+	if w.expired == nil {
+		w.expired = make(chan struct{})
+		w.expire = sync.OnceFunc(func() { close(w.expired) })
+	}
 	if w.timeout > 0 {
 		w.timer = time.AfterFunc(w.timeout-time.Since(w.began), w.expire)
 	}

@@ -117,8 +117,9 @@ type flyingWaiter struct {
 }
 
 func (w flyingWaiter) Expired() <-chan struct{} {
+	expired := w.Waiter.Expired()
 	w.flight.Blocked.Store(true)
-	return w.Waiter.Expired()
+	return expired
 }
 
 // sample counts one operation on a stored key.

@@ -172,6 +172,10 @@ func (c *Call) firstEvent(ctx context.Context, caller Waiter) format.Result {
 // awaitUnblocked returns the result of a blocked call. Only the executor can end the wait, because it may be
 // serving the call at that moment.
 func (c *Call) awaitUnblocked(caller Waiter) format.Result {
+	var expired <-chan struct{}
+	if caller != nil {
+		expired = caller.Expired() // This comes first, so that the wait of any call that counts as blocked can be ended.
+	}
 	c.client.blocked.Add(1)
 	defer c.client.blocked.Add(-1)
 	if caller != nil {
@@ -179,7 +183,7 @@ func (c *Call) awaitUnblocked(caller Waiter) format.Result {
 		case r := <-c.events:
 			return r
 		case <-caller.Gone():
-		case <-caller.Expired():
+		case <-expired:
 		}
 	}
 	c.stop()

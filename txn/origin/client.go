@@ -55,7 +55,8 @@ type Waiter interface {
 	// Gone returns a channel that is closed once nobody can receive the answer. It is called if the
 	// program blocks or is slow to start.
 	Gone() <-chan struct{}
-	// Expired returns a channel that is closed when the wait times out. It is called once the program has blocked.
+	// Expired returns a channel that is closed when the wait times out. It is called once the program has blocked,
+	// and must not wait.
 	Expired() <-chan struct{}
 }
 

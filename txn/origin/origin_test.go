@@ -82,6 +82,45 @@ type patient struct{}
 func (patient) Gone() <-chan struct{}    { return nil }
 func (patient) Expired() <-chan struct{} { return nil }
 
+// A user who sees a blocked client in INFO must be able to end its wait with CLIENT UNBLOCK.
+func TestCallCountsAsBlockedOnlyOnceItsWaitCanBeEnded(t *testing.T) {
+	t.Parallel()
+	l := newTestClient()
+	l.Node = remote{}
+	c, err := l.At(0).Start(t.Context(), &Request{Program: "pop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.events <- c.request.Notice()
+	c.events <- format.Result{}
+	caller := &countingWaiter{client: l}
+	if _, err := c.Wait(t.Context(), caller); err != nil {
+		t.Fatal(err)
+	}
+	if caller.atExpired != 0 {
+		t.Error("the call counted as blocked before its caller could end the wait")
+	}
+	if caller.atGone != 1 {
+		t.Error("the call did not count as blocked during Gone, which may wait for a slow client")
+	}
+}
+
+// countingWaiter records how many calls were blocked when each of its methods was called.
+type countingWaiter struct {
+	client            *Client
+	atGone, atExpired int64
+}
+
+func (w *countingWaiter) Gone() <-chan struct{} {
+	w.atGone = w.client.Blocked()
+	return nil
+}
+
+func (w *countingWaiter) Expired() <-chan struct{} {
+	w.atExpired = w.client.Blocked()
+	return nil
+}
+
 // A pushed result moves a call while a frame that has it again is on its way, and that frame is ignored.
 func TestIgnoredFrameDoesNotCountForAMovedCall(t *testing.T) {
 	t.Parallel()
