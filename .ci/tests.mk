@@ -110,13 +110,13 @@ race-quick-build:
 E2E = ./cmd/thunderdb/e2e
 # These take longest, so they start first.
 E2E_FIRST = TestCompose TestOpensAMajorityOfTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
-E2E_FIRST += TestConsole TestSentinelFailover TestClusterClientsSurviveARollingRestart
+E2E_FIRST += TestConsole TestClusterClientsSurviveARollingRestart
 E2E_FIRST += TestFirstClusterSurvivesRestarts TestDefaultStore TestDrill
 E2E_RUN = $(GO) run ./test/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
 # These take much CPU time, and are left to check-all.
 E2E_EXTRA = RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
-E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart|SentinelFailover|MemoryIsBounded|CancelledJoinKeepsAllWrites
+E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart|MemoryIsBounded|CancelledJoinKeepsAllWrites
 E2E_EXTRA := $(E2E_EXTRA)|TwoJoinAtOnce|JoinUnderLoad|WatchMirrorEqualsExport|ChangeToTLS|Release|RecoverReadsFilesThatWereSetAside.+
 E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+|EraseNodeByNode
 # One test remains for each of the console, chaos, import --follow, nginx and job queues.
@@ -137,7 +137,7 @@ samples: tools # runs the binary of RELEASE, such as 0.14.0, to write the sample
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
-RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode
+RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode|TestSentinelFailover
 heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 

@@ -22,8 +22,8 @@ const (
 	clockTime     = "15:04:05.00"
 )
 
+// It is not parallel, because its clients give up on a reply after as little as 0.3 s.
 func TestSentinelFailover(t *testing.T) {
-	t.Parallel()
 	runSentinelFaults(t, "partition", "kill")
 }
 
