@@ -138,6 +138,7 @@ samples: tools # runs the binary of RELEASE, such as 0.14.0, to write the sample
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
 RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode|TestSentinelFailover
+RUN_ALONE := $(RUN_ALONE)|TestDashboardAndProfilesShowOverload
 heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 

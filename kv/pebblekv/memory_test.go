@@ -34,7 +34,7 @@ func TestHeadsLeaveMemoryForFiltersAndMemtables(t *testing.T) {
 
 func TestUsualMemtablesTakeNothingFromTheCache(t *testing.T) {
 	t.Parallel()
-	const cache, memTable = 8 << 20, 2 << 20
+	const cache, memTable = 8 << 20, 4 << 20
 	m := newCacheMemory(cache, memTable)
 	defer m.blocks.Unref()
 	if with, without := m.headLimit(2*memTable, counts{}), m.headLimit(0, counts{}); with != without {

@@ -93,12 +93,13 @@ func TestCallCountsAsBlockedOnlyOnceItsWaitCanBeEnded(t *testing.T) {
 	}
 	c.events <- c.request.Notice()
 	c.events <- format.Result{}
-	caller := &countingWaiter{client: l}
+	const notCalled = -1
+	caller := &countingWaiter{client: l, atGone: notCalled, atExpired: notCalled}
 	if _, err := c.Wait(t.Context(), caller); err != nil {
 		t.Fatal(err)
 	}
 	if caller.atExpired != 0 {
-		t.Error("the call counted as blocked before its caller could end the wait")
+		t.Errorf("%d calls counted as blocked before the caller could end the wait, want 0", caller.atExpired)
 	}
 	if caller.atGone != 1 {
 		t.Error("the call did not count as blocked during Gone, which may wait for a slow client")

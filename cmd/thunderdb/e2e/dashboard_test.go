@@ -150,8 +150,8 @@ func TestDashboardAndProfilesShowWaitsForMemory(t *testing.T) {
 	wantProfiles(t, pprof, n)
 }
 
+// It is not parallel, because the overloaded node must answer within pprof's default timeout.
 func TestDashboardAndProfilesShowOverload(t *testing.T) {
-	t.Parallel()
 	n := newNodes(t, 1)[0]
 	pprof := buildPprof(t)
 	n.inside = []string{"env", "GOMAXPROCS=1"}
@@ -178,8 +178,7 @@ func buildPprof(t *testing.T) string {
 func wantProfiles(t *testing.T, pprof string, n *node) {
 	t.Helper()
 	for profile, want := range map[string]string{"profile?seconds=2": "lua", "heap": "inuse_space", "goroutine": "httpapi"} {
-		// By default, pprof waits only 8 s for this CPU profile. An overloaded node on a busy machine can take longer.
-		cmd := exec.Command(pprof, "-timeout=120", "-top", "-nodefraction=0", n.url("/debug/pprof/"+profile))
+		cmd := exec.Command(pprof, "-top", "-nodefraction=0", n.url("/debug/pprof/"+profile))
 		cmd.Env = append(os.Environ(), "PPROF_TMPDIR="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("go tool pprof does not show %q in %s: %v\n%s", want, profile, err, out)
