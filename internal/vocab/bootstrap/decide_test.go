@@ -151,6 +151,28 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+// One missed probe makes a node missing, and that happens to healthy nodes on a busy machine.
+func TestEmptyStoresAreAdvisedOnlyOnceAllMissingNodesAreOverdue(t *testing.T) {
+	t.Parallel()
+	diskSilent := missing(Missing{Name: "n1", Durable: true})
+	diskGone := missing(Missing{Name: "n4", Durable: true, Overdue: true})
+	for name, test := range map[string]struct {
+		in   *input
+		want bool
+	}{
+		"a disk node is silent":          {ready(durable, diskSilent), false},
+		"a memory node is silent":        {ready(missing(Missing{Name: "n1"})), false},
+		"one is silent, and one is gone": {ready(durable, diskSilent, diskGone), false},
+		"a disk node is gone":            {ready(durable, diskGone), true},
+		"a joining node misses a member": {ready(durable, onlyJoins, diskGone), false},
+	} {
+		advice := Explain(NodeMissing, test.in.Self, &test.in.Evidence).Do
+		if got := strings.Contains(advice, "empty"); got != test.want {
+			t.Errorf("%s: the advice is %q; want empty stores in it: %t", name, advice, test.want)
+		}
+	}
+}
+
 func TestNodeMakesNoOfferWhileItSeesASignOfACluster(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[*input]bool{

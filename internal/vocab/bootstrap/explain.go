@@ -118,17 +118,28 @@ func explainMissing(self Self, e *Evidence) Explanation {
 		why = "the cluster that expects this node is unreachable"
 	}
 	why += "; missing: " + strings.Join(e.Awaited(), ", ")
-	do := "Start the missing nodes, or check the network. Only if their data is permanently lost, start empty nodes with their names, or restart the waiting nodes"
-	if self.Durable {
-		do += " with empty stores"
-	}
-	if !self.MayCreate {
-		do = "Start the missing nodes, check the network, or set --join to a member that is running"
-	}
 	if causes, _ := netdiag.Explain(e.Contacts); causes != "" {
 		why += "; " + causes
 	}
-	return Explanation{why, do}
+	return Explanation{why, adviseOnMissing(self, e)}
+}
+
+// adviseOnMissing mentions giving up the missing nodes only once all are overdue, because a healthy node on a busy
+// machine can miss a probe.
+func adviseOnMissing(self Self, e *Evidence) string {
+	if !self.MayCreate {
+		return "Start the missing nodes, check the network, or set --join to a member that is running"
+	}
+	do := "Start the missing nodes, or check the network"
+	mayReturnSoon := func(m Missing) bool { return !m.Overdue }
+	if slices.ContainsFunc(e.Missing, mayReturnSoon) {
+		return do
+	}
+	do += ". Only if their data is permanently lost, start empty nodes with their names, or restart the waiting nodes"
+	if self.Durable {
+		do += " with empty stores"
+	}
+	return do
 }
 
 // explainNoMember advises to bootstrap only if all seeds have answered, because a silent one may be in a cluster.
