@@ -15,7 +15,7 @@ const (
 	// a test that is slowed down keeps its nodes and its load running for longer.
 	minSpareCPUs = 0.5
 	// maxTestsPerCPU limits the load if waiting tests become busy together.
-	maxTestsPerCPU = 4
+	maxTestsPerCPU = 3
 )
 
 // scheduler decides how many tests run at once.
