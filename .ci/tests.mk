@@ -131,7 +131,7 @@ e2e-quick: tools release-binaries # the same without E2E_EXTRA, and without comp
 release-binaries: # builds the last release, unless it is cached or missing from a shallow clone
 	@commit=$$(.ci/releases | tail -n 1); ! git cat-file -e $$commit 2>/dev/null || .ci/release-binary $$commit >/dev/null
 
-samples: tools # runs the binary of RELEASE, such as 0.14.0, to write the samples of its data that the end-to-end tests lack
+samples: tools # runs the binary of RELEASE, such as 0.15.0, to write the samples of its data that the end-to-end tests lack
 	@commit=$$(.ci/releases '$(or $(RELEASE),$(error set RELEASE))') && .ci/release-binary $$commit >/dev/null
 	E2E_WRITE_SAMPLES=$(RELEASE) $(GOTEST) -count 1 -run '^TestWriteSamples$$' -v $(E2E)
 

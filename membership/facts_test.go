@@ -65,14 +65,14 @@ func TestMetadataOfAnObsoleteReleaseIsRecognized(t *testing.T) {
 	}
 	want.Store = 3
 	if buf, err := want.encode(); err != nil || string(buf) != withLevels+"\x03" {
-		t.Errorf("encode = %x, %v; want what 0.14.0 reads", buf, err)
+		t.Errorf("encode = %x, %v; want what the last release reads", buf, err)
 	}
 }
 
 func TestOnlyTheLastReleaseIsNotObsolete(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]bool{
-		"0.7.0-dev+0d888a38bef5": true, "0.13.0-dev": true, "0.14.0-dev+b0438e3fa7de": false, feature.CurrentRelease: false, "0.1.0": false,
+		"0.7.0-dev+0d888a38bef5": true, "0.14.0-dev": true, "0.15.0-dev+b5460e4593a2": false, feature.CurrentRelease: false, "0.1.0": false,
 	} {
 		buf, err := (&NodeMeta{Software: version}).encode()
 		if err != nil {

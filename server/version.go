@@ -14,7 +14,7 @@ const module = "github.com/thunderdb/thunderdb"
 var linkedVersion string
 
 // Version returns ThunderDB's version number. Between releases it is that of the next one, followed by the commit
-// if that is known, as in 0.15.0-dev+0123456789ab. A build of a tag returns the tag.
+// if that is known, as in 0.16.0-dev+0123456789ab. A build of a tag returns the tag.
 func Version() string { return feature.ReleaseOfBuild(buildID()) }
 
 // buildID returns the version that was set at link time, or else the ThunderDB module version from

@@ -13,8 +13,8 @@ func TestStatusNamesAMemberOfAnObsoleteRelease(t *testing.T) {
 	t.Parallel()
 	v := sightOf(t, 1, 2, 3)
 	nodes := slices.Clone(v.Pool.Nodes())
-	nodes[1].Software = "0.14.0-dev+b0438e3fa7de"
-	nodes[2].Software = "0.13.0-dev+03c381434645"
+	nodes[1].Software = "0.15.0-dev+b5460e4593a2"
+	nodes[2].Software = "0.14.0-dev+b0438e3fa7de"
 	nodes[2].Obsolete = true
 	v.Pool = membership.NewView(nodes)
 	delete(v.Stats, "s3") // It cannot be asked.
@@ -23,7 +23,7 @@ func TestStatusNamesAMemberOfAnObsoleteRelease(t *testing.T) {
 	if len(problems) == 0 {
 		t.Fatal("there is no problem")
 	}
-	if p := problems[0]; p.Kind != problemkind.IncompatibleVersion || p.State != Degraded || !strings.Contains(p.What, "s3 is refused: its version (0.13.0)") {
+	if p := problems[0]; p.Kind != problemkind.IncompatibleVersion || p.State != Degraded || !strings.Contains(p.What, "s3 is refused: its version (0.14.0)") {
 		t.Errorf("got %+v", p)
 	}
 }

@@ -10,9 +10,7 @@ type intendedDifference struct {
 	reason   string
 }
 
-var intendedDifferences = []intendedDifference{
-	{"HTTP snapshot of a binary value", `http: 200 {"b64":"gA=="}`, "http: 406", "an import of the snapshot would store the value as JSON text"},
-}
+var intendedDifferences = []intendedDifference{}
 
 // intendedResult returns the transcript that this build must have, given that of the release.
 func (r *compatRow) intendedResult(transcript string) string {

@@ -10,7 +10,7 @@ import (
 // This file turns what identifies a build, such as a commit, into a version number.
 
 // CurrentRelease is the version of this source tree. It ends in -dev between releases.
-const CurrentRelease = "0.15.0-dev"
+const CurrentRelease = "0.16.0-dev"
 
 // numbers has the releases whose binaries report a commit or a development version instead of their number.
 var numbers = map[string]string{
@@ -29,6 +29,7 @@ var numbers = map[string]string{
 	"0.12.0-dev+ea7a29c21741": "0.12.0",
 	"0.13.0-dev+03c381434645": "0.13.0",
 	"0.14.0-dev+b0438e3fa7de": "0.14.0",
+	"0.15.0-dev+b5460e4593a2": "0.15.0",
 }
 
 var (
@@ -41,7 +42,7 @@ var (
 )
 
 // ReleaseOfBuild returns the version of a build of this source tree. If id names a commit, that is appended to [CurrentRelease], as
-// in 0.15.0-dev+0123456789ab. A tag, or any other name that was chosen for the build, is returned unchanged.
+// in 0.16.0-dev+0123456789ab. A tag, or any other name that was chosen for the build, is returned unchanged.
 func ReleaseOfBuild(id string) string {
 	if placeholder.MatchString(id) {
 		return CurrentRelease

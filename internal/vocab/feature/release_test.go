@@ -34,6 +34,7 @@ func TestEarlierReleasesAreShownByNumber(t *testing.T) {
 		"0.12.0-dev+ea7a29c21741":                  "0.12.0",
 		"0.13.0-dev+03c381434645":                  "0.13.0",
 		"0.14.0-dev+b0438e3fa7de":                  "0.14.0",
+		"0.15.0-dev+b5460e4593a2":                  "0.15.0",
 		"0.7.0-dev+0d888a38bef5.dirty":             "0.7.0-dev+0d888a38bef5.dirty",
 		"d0a25a59610a":                             "0.5.0",
 		"v0.0.0-20261231022302-cd2f5df30b03+dirty": "cd2f5df30b03+dirty",

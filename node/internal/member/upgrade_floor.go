@@ -115,7 +115,7 @@ func refuseOlderCluster(own membership.Levels, members []ring.Member, view *memb
 	size := max(len(members), len(running))
 	if len(obsolete) > 0 && (unmigrated || 2*len(obsolete) >= size) {
 		return fmt.Errorf("%w: these members are more than one release older: %s; run their release on this node too, and upgrade node by "+
-			"node through each release up to 0.14.0 first, or, unless the data is in memory, stop all nodes and start them with this version; "+
+			"node through each release up to 0.15.0 first, or, unless the data is in memory, stop all nodes and start them with this version; "+
 			"see docs/reference/older-releases.md",
 			ErrOlderCluster, strings.Join(obsolete, ", "))
 	}

@@ -89,13 +89,13 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 	running := func(version, name string, status membership.Status, l membership.Levels) membership.Node {
 		n := node(name, status, l)
 		n.Software = version
-		n.Obsolete = slices.Contains([]string{"0.2.0", "0.5.0", "0.13.0"}, version)
+		n.Obsolete = slices.Contains([]string{"0.2.0", "0.5.0", "0.14.0"}, version)
 		return n
 	}
 	current := func(name string, l membership.Levels) membership.Node {
 		return running(feature.CurrentRelease, name, up, l)
 	}
-	const last = "0.14.0-dev+b0438e3fa7de"
+	const last = "0.15.0-dev+b5460e4593a2"
 	type nodes = []membership.Node
 	for name, c := range map[string]struct {
 		own     membership.Levels
@@ -109,11 +109,11 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 		"an old node that is no member":    {levels(3, 2, 2), true, nodes{running("0.5.0", "d", up, levels(2, 2, 2))}, ""},
 		"an old member returns":            {floor, true, nodes{running("0.2.0", "c", up, levels(0, 0, 0))}, ""},
 		"a late node beside an old member": {levels(3, 0, 0), true, nodes{current("b", floor), running("0.2.0", "c", up, levels(0, 0, 0))}, ""},
-		"a majority runs 0.13.0":           {floor, true, nodes{running("0.13.0", "b", up, floor), running("0.13.0", "c", up, floor)}, "b (0.13.0), c (0.13.0)"},
-		"a minority runs 0.13.0":           {floor, true, nodes{running("0.13.0", "c", up, floor)}, ""},
-		"a new node joins an old cluster":  {fresh, false, nodes{running("0.13.0", "b", up, floor)}, "b (0.13.0)"},
+		"a majority runs 0.14.0":           {floor, true, nodes{running("0.14.0", "b", up, floor), running("0.14.0", "c", up, floor)}, "b (0.14.0), c (0.14.0)"},
+		"a minority runs 0.14.0":           {floor, true, nodes{running("0.14.0", "c", up, floor)}, ""},
+		"a new node joins an old cluster":  {fresh, false, nodes{running("0.14.0", "b", up, floor)}, "b (0.14.0)"},
 		"an old node joins a new one":      {fresh, false, nodes{running("0.5.0", "b", joining, levels(2, 0, 0))}, ""},
-		"0.14.0 has yet to migrate too":    {levels(3, 0, 0), true, nodes{running(last, "b", up, levels(3, 0, 0))}, ""},
+		"0.15.0 has yet to migrate too":    {levels(3, 0, 0), true, nodes{running(last, "b", up, levels(3, 0, 0))}, ""},
 	} {
 		var members []ring.Member
 		self := running(feature.CurrentRelease, "a", joining, c.own)
