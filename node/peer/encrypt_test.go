@@ -206,9 +206,9 @@ func (m *middle) terminateTLS() {
 // relayProof passes on the client's proof, and tells the client that it was accepted.
 func (m *middle) relayProof() { m.answer(m.ask(pathProof, m.receive())) }
 
-// withoutPrefix returns h with a challenge that release 0.14.0 takes for a request to stay in plaintext.
-func withoutPrefix(h http.Header) http.Header {
-	h.Set(headerChallenge, strings.TrimPrefix(h.Get(headerChallenge), challengePrefix))
+// withOtherChallenge replaces the challenge in h.
+func withOtherChallenge(h http.Header) http.Header {
+	h.Set(headerChallenge, newChallenge())
 	return h
 }
 
@@ -246,16 +246,16 @@ var attacks = map[string]func(m *middle){
 		m.relayHello()
 		m.client.Close()
 	},
-	"removes the prefix of the client's challenge": func(m *middle) {
-		m.answer(m.ask(pathHello, withoutPrefix(m.receive())))
+	"replaces the client's challenge": func(m *middle) {
+		m.answer(m.ask(pathHello, withOtherChallenge(m.receive())))
 		m.relayProof()
 	},
-	"removes the prefix of the server's challenge": func(m *middle) {
-		m.answer(withoutPrefix(m.ask(pathHello, m.receive())))
+	"replaces the server's challenge": func(m *middle) {
+		m.answer(withOtherChallenge(m.ask(pathHello, m.receive())))
 		m.relayProof()
 	},
-	"removes both prefixes": func(m *middle) {
-		m.answer(withoutPrefix(m.ask(pathHello, withoutPrefix(m.receive()))))
+	"replaces both challenges": func(m *middle) {
+		m.answer(withOtherChallenge(m.ask(pathHello, withOtherChallenge(m.receive()))))
 		m.relayProof()
 	},
 }

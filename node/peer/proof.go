@@ -41,11 +41,8 @@ const (
 	headerProof     = "Thunderdb-Proof"
 )
 
-// challengePrefix starts every challenge. Without it, release 0.14.0 would not start TLS.
-const challengePrefix = "tls-"
-
 // newChallenge returns a random challenge.
-func newChallenge() string { return challengePrefix + rand.Text() }
+func newChallenge() string { return rand.Text() }
 
 // errSecret is the error when either side fails to authenticate.
 var errSecret = fmt.Errorf("%w: the two nodes have different cluster tokens", ErrForeign)

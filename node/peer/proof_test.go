@@ -145,7 +145,7 @@ func TestImpostorServerSeesOnlyAChallengeAndIsRefused(t *testing.T) {
 }
 
 // onlyChallenge matches all that a client may send to an unauthenticated server.
-var onlyChallenge = regexp.MustCompile(`^GET /v1/hello HTTP/1\.1\r\nHost: [0-9.:]+\r\nThunderdb-Challenge: tls-[A-Z2-7]{26}\r\nUser-Agent: Go-http-client/1\.1\r\n\r\n$`)
+var onlyChallenge = regexp.MustCompile(`^GET /v1/hello HTTP/1\.1\r\nHost: [0-9.:]+\r\nThunderdb-Challenge: [A-Z2-7]{26}\r\nUser-Agent: Go-http-client/1\.1\r\n\r\n$`)
 
 func TestServerRefusesReplayedLateAndMissingProofs(t *testing.T) {
 	t.Parallel()

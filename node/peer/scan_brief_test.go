@@ -3,8 +3,6 @@ package peer
 import (
 	"context"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -204,15 +202,4 @@ func TestScansBeyondTheRoomOfAReplyAreDeferred(t *testing.T) {
 			t.Errorf("%d pages are in memory, want %d", got, 1+helpers)
 		}
 	})
-}
-
-// Release 0.14.0 uses the lane only after this announcement.
-func TestAnswerToAScanAnnouncesTheLane(t *testing.T) {
-	t.Parallel()
-	s := NewServer(ServerConfig{}, &fakeNode{})
-	w := httptest.NewRecorder()
-	s.scan(w, httptest.NewRequest(http.MethodPost, pathScan, nil))
-	if w.Header().Get("Thunderdb-Scans") == "" {
-		t.Errorf("the answer has the headers %v", w.Header())
-	}
 }

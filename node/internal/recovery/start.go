@@ -17,7 +17,7 @@ import (
 // A majority of old copies of one age looks like a cluster that restarts with a member down, and that must serve. So the
 // waits for the remaining members are limited.
 
-// PurgesQuestion is that call. Release 0.14.0 asks under this name.
+// PurgesQuestion is that call. Its name is part of the peer protocol.
 const PurgesQuestion peer.Question[struct{}, struct{}] = "purges"
 
 const (
