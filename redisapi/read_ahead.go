@@ -172,7 +172,7 @@ func (p *pipeline) follow(req *request) bool {
 
 // attach adds the message of a PUBLISH or SPUBLISH to a part, and reports whether that is allowed.
 func (p *pipeline) attach(part *service.Part, req *request) bool {
-	if p.c.s.loading() != nil || !p.c.session.MayPublishInSequence(req.args[1]) {
+	if p.c.s.loading() != nil || p.c.session.CheckPublish(req.args[1]) != nil {
 		return false
 	}
 	part.Messages = append(part.Messages, messageOf(req.row, req.args))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/pubqueue"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/service/redis/command"
 	"github.com/thunderdb/thunderdb/txn"
@@ -22,7 +21,7 @@ var ErrLargeValues = errors.New("some commands of the pipeline use large values"
 type Part struct {
 	// Calls has one atomic call, or those of a MULTI.
 	Calls []Call
-	// Messages are those of the PUBLISH commands in the MULTI and after it. See [Session.MayPublishInSequence].
+	// Messages are those of the PUBLISH commands in the MULTI and after it. Their channels must pass [Session.CheckPublish].
 	Messages []kv.Op
 	// Publishes is set for a MULTI that has a PUBLISH, and Followed if any commands without keys follow.
 	Publishes, Followed bool
@@ -34,12 +33,6 @@ type Part struct {
 type PartResult struct {
 	Replies   []resp.Value
 	Receivers []int
-}
-
-// MayPublishInSequence reports whether a part can have a message for a channel.
-func (s *Session) MayPublishInSequence(channel []byte) bool {
-	// After a takeover, older executors could send such a message twice.
-	return s.CheckPublish(channel) == nil && s.CheckFeature(feature.QuickWrites, "PUBLISH in a sequence") == nil
 }
 
 // RunSequence runs the first parts of a pipeline on the route Sequence, and returns their results.

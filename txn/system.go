@@ -69,7 +69,7 @@ func (s system) prefetch(names [][]byte) {
 }
 
 // countClaims answers with the journal's [keyspace.Claims].
-func (s system) countClaims(args [][]byte) ([]byte, error) {
+func (s system) countClaims([][]byte) ([]byte, error) {
 	const maxChecked = 10_000 // beyond that the cluster is not quiet, and estimates suffice
 	e := s.e
 	var names [][]byte
@@ -97,7 +97,7 @@ func (s system) countClaims(args [][]byte) ([]byte, error) {
 	}
 	claims.Exact = checked && e.knowsAllClaims()
 	claims.Strays = e.sweeper.Leftovers.MayHaveStrayClaims()
-	return claims.Encode(args), nil
+	return claims.Encode(), nil
 }
 
 // pauseJournal answers whether it has paused the executor and, with an argument, whether all is written back.

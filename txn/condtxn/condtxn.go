@@ -10,11 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/txn"
 )
 
-// Program must be registered under both names. An executor that knows no ranges refuses a request with the second.
-const (
-	Name           = "conditional"
-	NameWithRanges = "a transaction with a range"
-)
+// Name is the name under which Program must be registered.
+const Name = "conditional"
 
 // The sections of a request, which are also the first arguments of Program.
 const (
@@ -121,9 +118,7 @@ func (r *Request) Keys() iter.Seq[[]byte] {
 func (r *Request) Run(do func(txn.Request) ([]byte, error)) (Answer, error) {
 	var options txn.Encoder
 	options.Int(r.maxRead)
-	program := Name
 	if len(r.Ranges) > 0 {
-		program = NameWithRanges
 		options.Bool(r.NamesDeleted)
 	}
 	args := [][]byte{r.sections[ifSection], r.sections[thenSection], r.sections[elseSection], options}
@@ -138,6 +133,6 @@ func (r *Request) Run(do func(txn.Request) ([]byte, error)) (Answer, error) {
 	for i := range r.Ranges {
 		groups.Add(txn.GroupOf(r.DB, r.Ranges[i].Prefix))
 	}
-	data, err := do(txn.Request{Program: program, Args: args, Keys: r.steps, Group: groups.Common()})
+	data, err := do(txn.Request{Program: Name, Args: args, Keys: r.steps, Group: groups.Common()})
 	return Answer{r, data}, err
 }

@@ -94,7 +94,7 @@ func (f *Frame) Encode(prefix []byte) []byte {
 		e.Uint(p.ID)
 		e.Int(p.Offset)
 	}
-	if slices.ContainsFunc(f.Requests, hasOptions) { // Release 0.14.0 does not read that far.
+	if slices.ContainsFunc(f.Requests, hasOptions) {
 		for i := range f.Requests {
 			e.Bool(f.Requests[i].LeavesNoClaims)
 			e.copyLimit(&f.Requests[i].CopyLimit)

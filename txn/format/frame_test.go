@@ -3,7 +3,6 @@ package format
 import (
 	"bytes"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
 )
@@ -47,16 +46,5 @@ func TestFrameIsDecodedAsItWasEncoded(t *testing.T) {
 	encoded := want.Encode(nil)
 	if got, err := DecodeFrame(encoded[1:]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v from %v", got, err, encoded)
-	}
-}
-
-// An executor of 0.14.0 ignores what follows the parts of a frame.
-func TestCopyLimitsOnlyExtendAFrame(t *testing.T) {
-	t.Parallel()
-	f := &Frame{Requests: []Request{{Program: "p"}}, Parts: []WantedPart{{2, 3}}}
-	plain := f.Encode(nil)
-	f.Requests[0].CopyLimit = CopyLimit{Keys: []LimitedKey{{"a", 1}}, Bytes: 2}
-	if limited := f.Encode(nil); len(limited) <= len(plain) || !slices.Equal(limited[:len(plain)], plain) {
-		t.Errorf("the frame is %v with a limit, and %v without", limited, plain)
 	}
 }

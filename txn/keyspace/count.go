@@ -28,17 +28,15 @@ type Claims struct {
 	Strays bool
 }
 
-// Encode returns the answer, which leaves out the internal keys. It has Strays only if the request has arguments.
-func (c *Claims) Encode(args [][]byte) []byte {
+// Encode returns the answer, which leaves out the internal keys.
+func (c *Claims) Encode() []byte {
 	var e format.Encoder
 	e.Bool(c.Exact)
 	for db := range namespace.Databases {
 		e.Int(c.Missing[db])
 		e.Int(c.Expiring[db])
 	}
-	if len(args) > 0 {
-		e.Bool(c.Strays)
-	}
+	e.Bool(c.Strays)
 	return e
 }
 
@@ -49,7 +47,7 @@ func decodeClaims(answer []byte) Claims {
 		c.Missing[db] = d.Int()
 		c.Expiring[db] = d.Int()
 	}
-	c.Strays = d.More() && d.Bool()
+	c.Strays = d.Bool()
 	return c
 }
 
@@ -76,7 +74,7 @@ func askExecutors(ctx context.Context, store *storage.Store, client *origin.Clie
 	answers := make([]Claims, len(running))
 	errs := make([]error, len(running))
 	client.Each(running, func(i int, o *origin.Origin) {
-		answer, err := o.Do(ctx, origin.Request{Program: format.CountProgram, Args: [][]byte{nil}})
+		answer, err := o.Do(ctx, origin.Request{Program: format.CountProgram, Args: countArgs()})
 		answers[i] = decodeClaims(answer)
 		errs[i] = err
 	})

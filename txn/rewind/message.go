@@ -62,7 +62,7 @@ func (r *request) encode(to executor) []byte {
 	for _, keys := range r.span.Ranges {
 		encodeRange(&e, keys)
 	}
-	if r.onlyNames { // An executor of 0.14.0 ignores this, and saves more keys.
+	if r.onlyNames {
 		e.Bool(true)
 	}
 	return e

@@ -16,7 +16,7 @@ import (
 const (
 	// jobProgram takes an encoded job.
 	jobProgram = "redis job"
-	// flushingProgram is jobProgram for a job that flushes. An executor that lacks it refuses the job with this name.
+	// flushingProgram is jobProgram for a job that flushes.
 	flushingProgram = "a flush in MULTI"
 	// readFunction takes a whole command that reads one key. It only exists at the executor.
 	readFunction = "redis read"

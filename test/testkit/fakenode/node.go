@@ -54,7 +54,7 @@ func Start(t testing.TB, opts Options) *Node {
 	}
 
 	cfg := opts.Transactions
-	cfg.Programs = map[string]txn.Program{condtxn.Name: condtxn.Program, condtxn.NameWithRanges: condtxn.Program}
+	cfg.Programs = map[string]txn.Program{condtxn.Name: condtxn.Program}
 	cfg.Changes = map[string]txn.Change{}
 	cfg.Shrinks = map[string]bool{}
 	cfg.Functions = command.Functions()
