@@ -51,7 +51,7 @@ type Record struct {
 }
 
 // BulkLine is an event of [Client.Import]: progress (the counts so far), a rejected record
-// (Line and Error), a Warning, or the final totals (Done).
+// (Line and Error), or the final totals (Done).
 type BulkLine struct {
 	Read   int64 `json:"read"`
 	Stored int64 `json:"stored"`
@@ -60,8 +60,7 @@ type BulkLine struct {
 	Existing int64     `json:"existing,omitempty"`
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
-	Until    time.Time `json:"until,omitzero"`    // set if the write's outcome is unknown; see [Problem.Until]
-	Warning  string    `json:"warning,omitempty"` // a remark from a node of 0.14.0; later ones fail instead
+	Until    time.Time `json:"until,omitzero"` // set if the write's outcome is unknown; see [Problem.Until]
 	Done     bool      `json:"done,omitempty"`
 	// TooLarge is set if the record was rejected for exceeding the node's value limit.
 	TooLarge bool `json:"too_large,omitempty"`

@@ -156,7 +156,7 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 			return doc.Problem // The node has ended the load, and the line before had its final counts.
 		}
 		line := doc.BulkLine
-		isProgress := line.Error == "" && line.Warning == ""
+		isProgress := line.Error == ""
 		if line.Done || isProgress {
 			*totals = line
 		}

@@ -1050,7 +1050,6 @@ components:
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
         too_large: {const: true, description: The record exceeds the node's value limit}
-        warning: {type: string, description: "A remark from a node of 0.14.0; later ones fail instead"}
         done: {const: true, description: These are the totals}
     BatchOp:
       type: object
