@@ -103,7 +103,7 @@ func upgradeUnderLoad(t *testing.T, nodes []*node) {
 		n.holdLevel(true)
 		roll(n, binary)
 	}
-	nodes[0].awaitStatusSays(fmt.Sprint("the feature level is held at ", feature.Floor))
+	nodes[0].awaitStatusSays(fmt.Sprint("the feature level is held at ", feature.Supported))
 	roll(nodes[2], earlier)
 	for _, n := range []*node{nodes[2], nodes[0], nodes[1]} {
 		n.holdLevel(false)
