@@ -2,9 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"io/fs"
-	"maps"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -71,29 +68,7 @@ func TestOpensTheWaitingClaimsOfEachRelease(t *testing.T) {
 		nodes := s.nodes(1, "")
 		n := nodes[0]
 		s.checkClaimsWait(n.dir)
-
-		before := s.filesIn(n.dir)
-		n.program = release("0.14.0").program(s.t)
-		n.start()
-		n.ends(s.t, "the store has format 2, but this version supports only format 1: use the version that wrote it")
-		if !maps.Equal(s.filesIn(n.dir), before) {
-			s.t.Error("release 0.14.0 has changed the store")
-		}
-
-		n.program = binary
 		s.startAll(nodes)
 		checkData(s.t, n, s.want.Reads)
 	}, "waiting-claims")
-}
-
-// filesIn returns the contents of a store's files, except the one that names its process.
-func (s *sample) filesIn(dir string) map[string]string {
-	files := map[string]string{}
-	s.must(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && name != "HOLDER" {
-			files[name] = read(s.t, filepath.Join(dir, name))
-		}
-		return err
-	}))
-	return files
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,7 +16,7 @@ import (
 
 func TestOpensTheStoppedClustersOfEachRelease(t *testing.T) {
 	t.Parallel()
-	forEachSample(t, (*sample).checkCluster, "stopped", "held-0", "held-1", "held-2", "migrated")
+	forEachSample(t, (*sample).checkCluster, "stopped", "held-0", "held-1", "held-2", "held-3", "migrated")
 }
 
 func TestOpensTheKilledAndServerStoresOfEachRelease(t *testing.T) {
@@ -39,7 +40,42 @@ func TestOpensAMajorityOfTheStoresOfEachRelease(t *testing.T) {
 		s.change(nodes[1], "majority")
 		s.startAll(nodes)
 		s.checkContents(nodes[0], "majority")
-	}, "stopped", "killed", "redis", "memcached", "held-0", "held-1", "held-2")
+	}, "stopped", "killed", "redis", "memcached", "held-0", "held-1", "held-2", "held-3")
+}
+
+// The last release may still hold the level of the release before it.
+func TestClusterHeldAtLevel3UpgradesAndRollsBackNodeByNode(t *testing.T) {
+	t.Parallel()
+	s := &sample{t: t, release: lastRelease(t), kind: "held-3", dir: t.TempDir()}
+	s.unpack()
+	nodes := s.nodes(3, "")
+	for _, n := range nodes {
+		n.holdLevel(true)
+	}
+	s.startRelease(nodes)
+	earlier := nodes[0].program
+	marked := "v"
+	roll := func(n *node, program string) {
+		n.restartAs(program)
+		awaitReady(t, n)
+		awaitMembers(t, nodes, len(nodes))
+		s.checkContents(n, marked)
+		marked += "v"
+		writeMarked(t, n, markedKeys, marked)
+	}
+	for _, n := range nodes {
+		roll(n, binary)
+	}
+	nodes[0].awaitStatusSays("the feature level is held at 3")
+	roll(nodes[0], earlier)
+	for _, n := range nodes {
+		n.holdLevel(false)
+		roll(n, binary)
+	}
+	for _, n := range nodes {
+		n.awaitLevel()
+	}
+	s.checkContents(nodes[0], marked)
 }
 
 // startMajority starts some members of a cluster, and waits until they serve.
@@ -170,8 +206,21 @@ func writeStoppedCluster(s *sample) {
 	if s.release.atLeast("0.14.0") {
 		s.markEditedFileAsSkipped(nodes)
 	}
+	if s.release.atLeast("0.15.0") {
+		s.watchPrefix(nodes[0])
+	}
 	s.fillCluster(nodes[0])
 	s.stopUnevenly(nodes)
+}
+
+// watchPrefix keeps a watch open until the node has saved the time from which it keeps tombstones for watches.
+func (s *sample) watchPrefix(n *node) {
+	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, n.url("/v1/watch?prefix=bulk-"), nil)
+	s.must(err)
+	watch, err := browser.Transport.RoundTrip(request)
+	s.must(err)
+	defer watch.Body.Close()
+	await(s.t, time.Minute, func() error { return exec.Command("grep", "-rq", "lastwatch", n.dir).Run() })
 }
 
 // markEditedFileAsSkipped restarts a node with editedInitialData, and then puts the loaded file back.
@@ -241,9 +290,15 @@ func writeUnfinishedFirstLoad(s *sample) {
 	nodes[0].args = append(nodes[0].args, "--data", s.path(initialDataFile))
 	writeInitialData(t, nodes[1].giveInitialData(t), "")
 	s.must(syscall.Mkfifo(nodes[2].giveInitialData(t), 0o600))
-	s.startRelease(nodes)
+	for _, n := range nodes { // The third does not join until it has read its file.
+		n.program = s.release.program(t)
+		n.start()
+	}
 	nodes[0].awaitLogged("data: loaded")
-	nodes[1].awaitLogged("thunderdb.data: ")
+	for _, n := range nodes[:2] {
+		awaitReady(t, n)
+	}
+	nodes[0].awaitStatusSays("the cluster has only 2 members", "n3 is waiting to join")
 	expect(t, 204, http.MethodPut, nodes[0].key("changed"), "client")
 	expect(t, 204, http.MethodDelete, nodes[0].key("deleted"), "")
 	for _, n := range nodes {

@@ -49,6 +49,7 @@ func sampleKinds() []sampleKind {
 		{name: "default-dir", first: "0.14.0", write: writeDefaultDirectory},
 		{name: "damaged-backup", first: "0.14.0", write: writeDamagedBackup},
 		{name: "waiting-claims", first: "0.15.0", write: writeWaitingClaims},
+		{name: "held-3", first: "0.15.0", write: func(s *sample) { writeHeldCluster(s, "0.14.0", 3) }},
 	}
 }
 
@@ -214,7 +215,7 @@ func (s *sample) startRelease(nodes []*node, args ...string) []*node {
 
 // needsConversion reports whether the sample's stores are below feature level 3.
 func (s *sample) needsConversion() bool {
-	return !s.release.atLeast("0.6.0") || strings.HasPrefix(s.kind, "held")
+	return !s.release.atLeast("0.6.0") || slices.Contains([]string{"held-0", "held-1", "held-2"}, s.kind)
 }
 
 // startAll starts the nodes that do not run yet, and waits until all have converted their data and serve it.
