@@ -213,7 +213,7 @@ func commandLineRows() []*compatRow {
 		newRow("CLI bound that resembles a flag", smallRow|anyKeyRow|listingRow, `cli delete --start --a --end -n`+eitherExit),
 		newRow("CLI empty input", smallRow, `SET $a v ; cli put $a`+eitherExit, `STRLEN $a`),
 		newRow("CLI empty value", smallRow, `SET $a v ; cli put $a '' ; GET $a`),
-		newRow("HTTP snapshot of a binary value", smallRow, `SETBIT $a 0 1 ; http GET /snapshot?scope=cluster => ^(200|406) ~ ^(200|406)|\{"b64":"gA=="\} ; DEL $a`),
+		newRow("HTTP snapshot of a binary value", smallRow, `SETBIT $a 0 1 ; http GET /snapshot?scope=cluster => ^406 ~ ^406 ; DEL $a`),
 		newRow("CLI credentials", smallRow, `cli certs ca --dir $D ~ ^exit 0 ; cli token create app --allow read --tokens $D/t ~ ^exit 0`),
 		newRow("CLI usage", smallRow, `cli version ~ ^exit 0 ; cli get => ^exit 2 ; cli nosuch => ^exit 2 ; cli forget nobody --yes => ^exit 3`),
 	}
