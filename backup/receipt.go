@@ -76,5 +76,5 @@ func (s *saver) explainRefusal(ctx context.Context, base *Backup) string {
 		return fmt.Sprintf("the cluster could not record the previous one: %.300q", cause)
 	}
 	return "the cluster cannot confirm that its data continues from the previous one, " +
-		"as after a return to snapshots, a restore with --keep-versions, a load of --data, or an upgrade from 0.7.0 or earlier"
+		"as after a return to snapshots, a restore with --keep-versions, or an upgrade from 0.7.0 or earlier"
 }

@@ -103,21 +103,6 @@ func TestBackupAfterARollbackIsFull(t *testing.T) {
 	wantNextBackup(t, n.db, at, true)
 }
 
-func TestFullBackupAfterInitialDataNamesTheCause(t *testing.T) {
-	t.Parallel()
-	n := startDiskNode(t)
-	at := dir(t.TempDir())
-	put(t, n.db, "account", "100")
-	backUp(t, n.db, at, false)
-	_, err := n.node.LoadOnce(t.Context(), server.Seed{Open: func() (server.Records, error) {
-		return server.Records{ReadCloser: io.NopCloser(strings.NewReader("a 1\n")), Format: client.Text}, nil
-	}})
-	must(t, err)
-	if b := backUp(t, n.db, at, false); b.After != "" || !strings.Contains(b.Fallback, "--data") {
-		t.Errorf("the backup follows %q: %s", b.After, b.Fallback)
-	}
-}
-
 func TestBackupIsNotResumedAfterARollback(t *testing.T) {
 	t.Parallel()
 	n := startDiskNode(t)

@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
+	"github.com/thunderdb/thunderdb/node/internal/recovery"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -32,18 +35,17 @@ func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
 	return n.loader.Start(ctx, report)
 }
 
-// LoadOnce loads a file of initial data, unless the cluster has finished loading one. The nodes that have called it by
-// then still load their own. It never replaces a key that a client has written, or restores one that a client has deleted.
+// LoadOnce loads a file of initial data if the cluster awaits this node's, and otherwise skips it. The node must have
+// announced the file to its datafile.Tracker. The call returns once all initial data of the cluster is complete.
 //
-// It waits until the node is ready, for a majority of the members, and for any other node that is loading. It fails if the
-// seed's check does, if a record is not stored, or with datafile.ErrLate. Another call continues a load that has failed,
-// also with other content.
+// It fails if the seed's check does, if a record is not stored, or with datafile.ErrLate. Another call repeats a load
+// that has failed, also with other content.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 	return n.seeder.LoadOnce(ctx, file)
 }
 
-// AwaitedData returns ErrNotReady while the node must serve no clients, because it has announced a file of initial
-// data that is not loaded yet. Its methods keep working, since the load needs them. It is cheap enough for every request.
+// AwaitedData returns ErrNotReady while the node must serve no clients, because the cluster's initial data may be
+// incomplete. Its methods keep working, since the load needs them. It is cheap enough for every request.
 func (n *Node) AwaitedData() error { return n.seeder.Awaited() }
 
 // NoteRestore records that the cluster's keys come from a backup. It then loads no file of initial data, which would
@@ -51,6 +53,17 @@ func (n *Node) AwaitedData() error { return n.seeder.Awaited() }
 // that its status no longer reports initial data.
 func (n *Node) NoteRestore(ctx context.Context, replacesAll bool) error {
 	return n.seeder.NoteRestore(ctx, replacesAll)
+}
+
+// isUnused reports whether the store certainly has no entry, and no trace of one.
+func (n *Node) isUnused(ctx context.Context) (bool, error) {
+	_, canList := n.store.(kv.Scanner)
+	threshold, _ := n.replica.Collected()
+	hasTraces := threshold != 0 || n.replica.FlushTimes() != replica.FlushTimes{}
+	if !canList || hasTraces || n.recovery.Quarantined() {
+		return false, nil
+	}
+	return recovery.IsEmpty(ctx, n.store, n.cfg.Ring.Partitions)
 }
 
 // checkJoin runs the check of the initial data, and then Config.Ring.CheckJoin, which may assume that the node joins if it passes.
@@ -63,10 +76,10 @@ func (n *Node) checkJoin(ctx context.Context, members []ring.Member) error {
 }
 
 // checkCreate is checkJoin for Config.Ring.CheckCreate.
-func (n *Node) checkCreate() error {
-	err := n.seeder.CheckCreate()
+func (n *Node) checkCreate(ctx context.Context) error {
+	err := n.seeder.CheckCreate(ctx)
 	if check := n.cfg.Ring.CheckCreate; err == nil && check != nil {
-		return check()
+		return check(ctx)
 	}
 	return err
 }

@@ -36,20 +36,19 @@ type Seed struct {
 
 // SeedResult is the outcome of [Server.LoadOnce].
 type SeedResult struct {
-	Skipped              bool // the cluster has finished loading this content or another
+	Skipped              bool // the cluster has its initial data from another load, or was created without any
 	Read, Stored, Failed int64
 }
 
-// LoadOnce imports a seed, unless the cluster has finished loading one. The nodes that have called it by then still
-// load their own. So give each node at most one seed, and call LoadOnce before or together with [Server.Run], from
-// another goroutine. From the call until the seed is loaded or skipped, the node is not ready and serves no keys.
+// LoadOnce imports a seed as the initial data of a new cluster. Give each node at most one seed, and call LoadOnce before
+// or together with [Server.Run], from another goroutine. No node of the cluster is ready or serves keys until the seeds of
+// all nodes that have created it are loaded. LoadOnce returns then.
 //
-// It never replaces a key that a client has written through another node, or restores one that a client has deleted.
-// A seed with an invalid record is refused before any of it is stored. So is that of a new node, if the cluster has
-// finished loading other content; the node then does not join. An older member skips it, and the status warns of that.
+// A seed with an invalid record is refused before any of it is stored. So is that of a node which joins later, unless the
+// cluster has loaded that content; the node then does not join. An older member skips it, and the status warns of that.
 //
 // LoadOnce waits out an outage, but fails if a record cannot be stored for another reason. After an error, stop the node,
-// or call LoadOnce again. That continues the load, also with a corrected seed.
+// or call LoadOnce again. That repeats the load, also with a corrected seed.
 func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	file := &s.first.seeder.file
 	file.Announce(datafile.PathFrom(ctx))
@@ -66,7 +65,6 @@ func (s *Server) loadOnce(ctx context.Context, seed *Seed) (SeedResult, error) {
 		return SeedResult{}, datafile.Refusal{Reason: err}
 	}
 	seeder := s.first.seeder
-	seeder.file.Identify(id)
 	for {
 		if err := s.await(ctx, seeder.hasInstance); err != nil {
 			return SeedResult{}, err
@@ -78,7 +76,7 @@ func (s *Server) loadOnce(ctx context.Context, seed *Seed) (SeedResult, error) {
 		if !isOutage(err) || !sleep.For(ctx, time.Second) {
 			return result, err
 		}
-		s.first.Logger.Named("data").Warn("an outage has interrupted the load, which continues afterward", "error", shorten.Error(err))
+		s.first.Logger.Named("data").Warn("an outage has interrupted the load, which is repeated afterward", "error", shorten.Error(err))
 	}
 }
 
@@ -150,8 +148,11 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
 	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service}
 	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Check: sync.OnceValues(r.check), Read: r.read, Report: r.report})
-	if err == nil && i.seeder.file.Report() != nil {
+	if _, isMissing := i.seeder.file.Missing(); isMissing {
 		i.Logger.Named("data").Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
 	}
-	return SeedResult{Skipped: done.Skipped, Read: r.records, Stored: done.Stored, Failed: done.Failed + r.invalid}, err
+	if done.Skipped {
+		return SeedResult{Skipped: true}, err
+	}
+	return SeedResult{Read: r.records, Stored: done.Stored, Failed: done.Failed + r.invalid}, err
 }

@@ -68,42 +68,47 @@ func statusOf(t *testing.T, s *Server, path string) int {
 
 func isDataLoading(p client.Fault) bool { return p.Kind == problemkind.DataLoading }
 
-func TestNodeServesNoKeysUntilItsSeedIsLoaded(t *testing.T) {
+func TestNoNodeServesKeysUntilTheSeedIsLoaded(t *testing.T) {
 	t.Parallel()
-	other := run(t, Config{Name: "n1"})
-	s := run(t, Config{Name: "n2", Listen: Listen{Redis: "127.0.0.1:0"}, Cluster: Cluster{Join: []string{other.GossipAddr()}}})
+	s := run(t, Config{Name: "n1", Listen: Listen{Redis: "127.0.0.1:0"}})
 	var text strings.Builder
 	for i := range 100 {
 		fmt.Fprintf(&text, "k%02d 100\n", i)
 	}
 	finish := startPausedLoad(t, s, text.String(), 3)
+	joiner, err := New(Config{Name: "n2", Store: Store{Discard: true}, Listen: Listen{Redis: "127.0.0.1:0"}, Cluster: Cluster{Join: []string{s.GossipAddr()}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	runUntil(t, joiner)
 
-	expectHTTPNotReady(t, s.HTTPAddr(), requestsForData())
-	expectRedisLoading(t, s.RedisAddr())
-	if _, err := s.Client().Add(t.Context(), "k99", 1); !errors.Is(err, client.ErrUnavailable) || s.Ready() == nil {
-		t.Errorf("the embedded client gets %v, and Ready returns %v", err, s.Ready())
-	}
-	for path, want := range map[string]int{"/livez": 200, "/ping": 200, "/metrics": 200, "/readyz": 503, "/startupz": 503} {
-		if got := statusOf(t, s, path); got != want {
-			t.Errorf("%s: got %d, want %d", path, got, want)
-		}
-	}
-	for _, asked := range []*Server{s, other} {
+	for _, asked := range []*Server{s, joiner} {
 		db := remoteOf(t, asked)
 		defer db.Close()
 		eventually(t, func() error {
+			const want = "n1 and n2 serve no keys until the initial data is loaded; n1 has stored 50%"
 			state, err := db.Cluster(t.Context())
-			if err == nil && (state.State != client.StateDown || !strings.Contains(state.Problems[0].What, "n2 has stored 50%")) {
+			if err == nil && (state.State != client.StateDown || !state.Settled || !strings.Contains(state.Problems[0].What, want)) {
 				err = fmt.Errorf("%s reports %s: %+v", asked.Name(), state.State, state.Problems)
 			}
 			return err
 		})
+		expectHTTPNotReady(t, asked.HTTPAddr(), requestsForData())
+		expectRedisLoading(t, asked.RedisAddr())
+		if _, err := asked.Client().Add(t.Context(), "k99", 1); !errors.Is(err, client.ErrUnavailable) || asked.Ready() == nil {
+			t.Errorf("the embedded client gets %v, and Ready returns %v", err, asked.Ready())
+		}
+		for path, want := range map[string]int{"/livez": 200, "/ping": 200, "/metrics": 200, "/readyz": 503, "/startupz": 503} {
+			if got := statusOf(t, asked, path); got != want {
+				t.Errorf("%s: got %d, want %d", path, got, want)
+			}
+		}
 	}
 
-	if err := finish(); err != nil {
+	if err := errors.Join(finish(), joiner.AwaitReady(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if sum, err := s.Client().Add(t.Context(), "k99", 1); sum != 101 || err != nil || s.Ready() != nil {
+	if sum, err := joiner.Client().Add(t.Context(), "k99", 1); sum != 101 || err != nil || s.Ready() != nil {
 		t.Errorf("the sum is %d, %v, and Ready returns %v", sum, err, s.Ready())
 	}
 }

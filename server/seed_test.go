@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -45,20 +46,58 @@ func TestSeedStoresTheLastRecordOfAKeyWithLargeCollections(t *testing.T) {
 		return partLine(key, jsonList("a", 5000), 1, true) + partLine(key, jsonList("b", count-5000), 2, false)
 	}
 	small := func(key string) string { return `{"key":"` + key + `","value":"small"}` + "\n" }
-	mustCommand(t, s, "SET", "changed", "client")
-	mustCommand(t, s, "SET", "deleted", "client")
-	mustCommand(t, s, "DEL", "deleted")
-	content := large("twice", 5001) + small("grown") + large("shrunk", 5001) + large("changed", 5001) + large("deleted", 5001) +
-		large("twice", 5002) + large("grown", 5003) + small("shrunk")
+	content := large("twice", 5001) + small("grown") + large("shrunk", 5001) + large("twice", 5002) + large("grown", 5003) + small("shrunk")
 	if result, err := s.LoadOnce(t.Context(), seedOf(client.NDJSON, content)); err != nil || result.Failed != 0 {
 		t.Errorf("got %+v, %v", result, err)
 	}
 	for _, want := range [][3]string{
-		{"LLEN", "twice", "5002"}, {"LLEN", "grown", "5003"}, {"STRLEN", "shrunk", "5"}, {"STRLEN", "changed", "6"}, {"EXISTS", "deleted", "0"},
+		{"LLEN", "twice", "5002"}, {"LLEN", "grown", "5003"}, {"STRLEN", "shrunk", "5"},
 	} {
 		if got := mustCommand(t, s, want[0], want[1]); got != want[2] {
 			t.Errorf("%q: got %s", want, got)
 		}
+	}
+}
+
+func TestSeedIsSkippedOnceTheNodeHasStoredAKey(t *testing.T) {
+	t.Parallel()
+	for name, commands := range map[string][][]string{
+		"written": {{"SET", "other", "client"}},
+		"deleted": {{"SET", "a", "client"}, {"DEL", "a"}},
+		"flushed": {{"FLUSHALL"}},
+	} {
+		s := run(t, Config{})
+		for _, command := range commands {
+			mustCommand(t, s, command...)
+		}
+		result, err := s.LoadOnce(t.Context(), seedOf(client.Text, "a file\n"))
+		if got := mustCommand(t, s, "EXISTS", "a"); !result.Skipped || err != nil || got != "0" {
+			t.Errorf("%s: got %+v, %v and %s keys", name, result, err, got)
+		}
+	}
+}
+
+func TestCorrectedSeedLeavesNoKeyOfTheInterruptedOne(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{})
+	content := `{"key":"small","value":"v"}` + "\n" + partLine("large", jsonList("a", 5000), 1, true) + partLine("large", jsonList("b", 9), 2, false)
+	pass := 0
+	interrupted := Seed{Open: func() (Records, error) {
+		var text io.Reader = strings.NewReader(content)
+		pass++
+		if pass == 3 {
+			text = io.MultiReader(text, iotest.ErrReader(io.ErrClosedPipe))
+		}
+		return Records{ReadCloser: io.NopCloser(text), Format: client.NDJSON}, nil
+	}}
+	if result, err := s.LoadOnce(t.Context(), interrupted); err == nil || result.Stored != 2 {
+		t.Fatalf("got %+v, %v", result, err)
+	}
+	if _, err := s.LoadOnce(t.Context(), seedOf(client.Text, "corrected v\n")); err != nil {
+		t.Fatal(err)
+	}
+	if old, corrected := mustCommand(t, s, "EXISTS", "small", "large"), mustCommand(t, s, "EXISTS", "corrected"); old != "0" || corrected != "1" {
+		t.Errorf("%s keys are from the interrupted load, and %s from the corrected one", old, corrected)
 	}
 }
 

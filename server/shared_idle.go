@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -19,7 +20,7 @@ import (
 var errIdleStore = errors.New("this node would create an empty cluster beside existing data")
 
 // checkCreate returns why the node must not create a cluster, or else marks its store.
-func (i *instance) checkCreate() error {
+func (i *instance) checkCreate(context.Context) error {
 	if i.shared == nil {
 		return nil
 	}

@@ -93,7 +93,7 @@ type Engines struct {
 	Requests *atomic.Int64
 	// Startup is closed when requests need not wait any longer; see [Service.AwaitStartup].
 	Startup <-chan struct{}
-	// AwaitedData returns an error while clients must not use keys, because the node's initial data is not loaded. The
+	// AwaitedData returns an error while clients must not use keys, because the cluster's initial data is not loaded. The
 	// load itself uses the service, so the front ends call this.
 	AwaitedData func() error
 	// NoteRestore is that of the node.

@@ -69,7 +69,7 @@ func startLoad(ctx context.Context, s *server.Server, data initialData, logger h
 			ended <- data.explain(err)
 			stop()
 		case totals.Skipped:
-			logger.Info("skipping the file, because the cluster has already loaded its initial data", "file", data.path)
+			logger.Info("skipping the file, because the cluster has already loaded its initial data, or was created without any", "file", data.path)
 		default:
 			logger.Info("loaded", "file", data.path, "read", totals.Read, "stored", totals.Stored)
 		}
@@ -84,11 +84,11 @@ func (d initialData) explain(err error) error {
 	switch {
 	case isRefused:
 		return usageError{fmt.Errorf("--data %s: %w", d.path, withDataAdvice(err))}
-	case errors.Is(err, datafile.ErrLate), errors.Is(err, datafile.ErrIncomplete):
+	case errors.Is(err, datafile.ErrLate):
 		return usageError{fmt.Errorf("--data %s: %w; start this node without --data, and add the keys with `%s`, which replaces existing ones",
 			d.path, err, d.importCommand())}
 	}
-	return fmt.Errorf("--data %s: %w; fix the cause, and start the node again to continue the load", d.path, err)
+	return fmt.Errorf("--data %s: %w; fix the cause, and start the node again to repeat the load", d.path, err)
 }
 
 func (d initialData) importCommand() string {

@@ -85,7 +85,7 @@ func TestNoDataFileLoadsAfterTheFirst(t *testing.T) {
 	store = "disk:" + t.TempDir()
 	var advice string
 	for range 2 {
-		advice = expectRefusal(t, "already has its initial data", "--name", "n3", "--store", store, "--join", n2.gossip, "--data", own)
+		advice = expectRefusal(t, "never loaded this one", "--name", "n3", "--store", store, "--join", n2.gossip, "--data", own)
 	}
 	n2.awaitCluster(func(c *client.Cluster) bool { return settledWith(1)(c) && c.UnderReplicated == 0 })
 	command := regexp.MustCompile("`thunderdb (import) ['\"]?(.*?)['\"]?`, which replaces").FindStringSubmatch(advice)
@@ -131,19 +131,21 @@ func TestRefusedDataFileStoresNothingUntilItIsCorrected(t *testing.T) {
 	n.expectNoDataWarning()
 }
 
-// The first node would lose its majority if the second had joined.
-func TestNodeWithARefusedDataFileDoesNotJoin(t *testing.T) {
+func TestRefusedDataFileLeavesNoClusterThatWaitsForIt(t *testing.T) {
 	t.Parallel()
-	n1 := serveNode(t, "n1", "--store", "disk:"+t.TempDir())
-	flags := []string{"--store", "disk:" + t.TempDir(), "--join", n1.gossip, "--data"}
+	store := "disk:" + t.TempDir()
 	list := `{"key":"list","type":"list","elements":["a"],"part":1,"more":true}` + "\n"
-	expectRefusal(t, "part 2 is missing", append(flags, writeDataFile(t, "seed.ndjson", list), "--name", "n2")...)
-	n1.expectValue("k", "")
+	expectRefusal(t, "part 2 is missing", "--name", "n1", "--store", store, "--data", writeDataFile(t, "seed.ndjson", list))
+	n := serveNode(t, "n1", "--store", store)
+	n.expectSuccess("status", "--wait")
+	n.expectValue("list", "")
+	n.stop()
 
+	// It has never stored a key, so it still takes a file.
 	list += `{"key":"list","type":"list","elements":["b"],"part":2}` + "\n"
-	n2 := serveNode(t, "n2", append(flags, writeDataFile(t, "seed.ndjson", list))...)
-	n2.await(n2.stderr, `loaded: .*stored=1`)
-	n1.expectValue("list", `["a","b"]`)
+	n = serveNode(t, "n1", "--store", store, "--data", writeDataFile(t, "seed.ndjson", list))
+	n.await(n.stderr, `loaded: .*stored=1`)
+	n.expectValue("list", `["a","b"]`)
 }
 
 func TestNewNodeBringsNoDataFileToAClusterInUse(t *testing.T) {

@@ -100,7 +100,7 @@ func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
 	f.Var((*byteSize)(&o.cfg.Store.DiskCache), "disk-cache", "size of the disk store's read cache; a larger one leaves less memory for requests (default: an eighth of the container's or machine's memory)")
 	f.StringVar(&o.cfg.Store.Eviction, "eviction", "noeviction", "`POLICY` by which a full memory store evicts keys: noeviction, allkeys-lru, allkeys-lfu, volatile-lru or volatile-ttl; use the same on all members")
 	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value, up to 64MiB (default: 16MiB, or down to 1MiB if a node of the cluster has little memory)")
-	f.StringVar(&o.data.path, "data", "", "load `FILE` as the cluster's initial data before serving keys, unless it has loaded any; for the data directory, see --data-dir")
+	f.StringVar(&o.data.path, "data", "", "load `FILE` as the initial data of a new cluster, which serves no keys until then; for the data directory, see --data-dir")
 	f.BoolVar(&o.data.layout.Header, "data-header", false, "the table of --data has a header row, or with =false it has none (default: as for thunderdb import)")
 }
 

@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
-// DataFile describes a node's file of initial data that needs an operator's attention.
+// DataFile describes a node's file of initial data that the cluster may lack.
 type DataFile struct {
 	// Path is quoted for a shell. It is "" for a pipe, and for the data of an embedded node.
-	Path    string `json:"path,omitempty"`
-	Outcome string `json:"outcome"` // such as "skipped"
+	Path string `json:"path,omitempty"`
 }
 
 // dataFiles reports the files of initial data that were not fully loaded. Nodes with the same report share a warning.
@@ -46,10 +44,7 @@ func dataFileWarning(report DataFile, nodes []string) Problem {
 		fmt.Sprintf("run `thunderdb import %s`, which replaces existing keys and restores deleted ones", cmp.Or(report.Path, "FILE")), nodes...)
 	removeFlag := remedy.Manual(remedy.ChangeSettings, "restart without --data", nodes...)
 
-	what := "was not fully loaded"
-	if datafile.Outcome(report.Outcome) == datafile.Skipped {
-		what = "was skipped, because the cluster already has its initial data; there is no record that this content was loaded"
-	}
+	const what = "was skipped, because only a new cluster loads one; there is no record that all of this content was loaded"
 	advice := remedy.Advise("To load it anyway, %v. To clear this warning, %v.", importFile, removeFlag)
 	p := Problem{Kind: problemkind.DataNotLoaded, State: OK, Warning: "import", What: file + " " + what, Advice: advice}
 	if len(nodes) == 1 {

@@ -1,22 +1,35 @@
 package health
 
-import "testing"
+import (
+	"strings"
+	"testing"
 
-func TestNodesThatWaitForInitialDataShareAProblem(t *testing.T) {
-	t.Parallel()
-	v := View{Stats: map[string]Stats{"n1": {DataLoad: &DataLoad{}}, "n2": {DataLoad: &DataLoad{Running: true, Percent: 40}}, "n3": {}}}
-	const want = "n1 and n2 serve no keys until the initial data is loaded; n2 has stored 40% of its file"
-	if got := v.dataLoads(); len(got) != 1 || got[0].What != want || got[0].State != Down {
-		t.Errorf("got %+v", got)
-	}
-}
+	"github.com/thunderdb/thunderdb/node/topology"
+)
 
-func TestUndecidedNodeCountsOnlyInAClusterWithoutKeys(t *testing.T) {
+func TestProblemOfInitialDataSaysWhatTheClusterWaitsFor(t *testing.T) {
 	t.Parallel()
-	for keys, want := range map[int64]int{0: 1, 7: 0} {
-		v := View{Stats: map[string]Stats{"n1": {Keys: keys}, "n2": {DataLoad: &DataLoad{Undecided: true}}}}
-		if got := v.dataLoads(); len(got) != want {
-			t.Errorf("with %d keys: got %+v", keys, got)
+	both, second := []string{"n1", "n2"}, []string{"n2"}
+	for name, test := range map[string]struct {
+		n1, n2 *DataLoad
+		want   string
+	}{
+		"a running load": {
+			&DataLoad{Loaders: second}, &DataLoad{Loaders: second, HasFile: true, Running: true, Percent: 40},
+			"n1 and n2 serve no keys until the initial data is loaded; n2 has stored 40% of its file",
+		},
+		"a loader without its file": {&DataLoad{Loaders: second}, &DataLoad{Loaders: second}, "the load by n2 is unfinished"},
+		"a loader that is down":     {&DataLoad{Loaders: both, HasFile: true}, nil, "the load by n2 is unfinished"},
+		"an outdated list":          {&DataLoad{Loaders: both}, &DataLoad{Loaders: second, HasFile: true}, "n1 and n2 serve no keys"},
+		"a joiner with a file":      {nil, &DataLoad{Undecided: true, HasFile: true}, ""},
+	} {
+		v := View{State: new(topology.State), Stats: map[string]Stats{"n1": {DataLoad: test.n1}, "n2": {DataLoad: test.n2}}}
+		got := v.dataLoads()
+		if test.want == "" && len(got) == 0 {
+			continue
+		}
+		if len(got) != 1 || test.want == "" || !strings.Contains(got[0].What, test.want) || got[0].State != Down {
+			t.Errorf("%s: got %+v", name, got)
 		}
 	}
 }

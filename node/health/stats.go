@@ -77,14 +77,12 @@ type Stats struct {
 	Slow *slowness.Verdict `json:"slow,omitempty"`
 	// Tasks lists the node's background tasks that keep failing. It is nil if none does.
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
-	// DataFile is nil unless the node has a file of initial data that needs attention.
+	// DataFile is nil unless the node has skipped a file of initial data that the cluster may lack.
 	DataFile *DataFile `json:"data_file,omitempty"`
-	// DataLoad is nil unless the node serves no clients until its file of initial data is loaded.
+	// DataLoad is nil unless the node serves no clients until initial data is loaded.
 	DataLoad *DataLoad `json:"data_load,omitempty"`
 	// InitialData is true if the node knows that the cluster has stored initial data, or may be about to.
 	InitialData bool `json:"initial_data,omitempty"`
-	// PartialData is when a load of initial data began that has not finished, or zero.
-	PartialData time.Time `json:"partial_data,omitzero"`
 	Work
 	Process
 }

@@ -69,7 +69,6 @@ func (v *View) Warnings() []Problem {
 		v.probations(nodes),
 		v.backupFailure(nodes),
 		v.dataFiles(nodes),
-		v.partialData(),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)

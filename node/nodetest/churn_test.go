@@ -3,7 +3,6 @@ package nodetest
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -132,35 +131,6 @@ func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 			c.Pass(3 * time.Second)
 			if !commits(func() { must(t, writeSessions(c, 40)); c.Pass(time.Minute) }) {
 				t.Errorf("%s: a purge alone aborted the transaction", queued)
-			}
-		})
-	}
-}
-
-func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
-	t.Parallel()
-	for _, pressure := range []bool{false, true} {
-		scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
-			var result node.SeedResult
-			load := func(interruption error) (err error) {
-				result, err = c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Check: counted(1), Read: func(add func(node.Record) error) error {
-					return errors.Join(add(node.Record{Key: []byte("k")}), interruption)
-				}})
-				return err
-			}
-			if err := load(io.ErrUnexpectedEOF); !errors.Is(err, io.ErrUnexpectedEOF) {
-				t.Fatal(err)
-			}
-			setAndDelete(t, c, "k")
-			c.Pass(time.Minute)
-			if pressure {
-				must(t, writeSessions(c, 12_000))
-			}
-			if err := load(nil); (err != nil) != pressure || (result.Failed > 0) != pressure {
-				t.Errorf("resuming, pressure %t: %+v, %v", pressure, result, err)
-			}
-			if _, err := c.Get("n1", "k", ""); !errors.Is(err, kv.ErrNotFound) {
-				t.Errorf("the deleted key, pressure %t: %v", pressure, err)
 			}
 		})
 	}

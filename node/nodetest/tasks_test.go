@@ -74,8 +74,7 @@ var taskFaults = []struct {
 	}},
 	{task: "saving the list of loaded files", warns: true, within: 10 * time.Minute, cause: func(c *taskCluster) {
 		c.fail("save seeds", "n2")
-		_, err := c.Node("n1").LoadOnce(c.t.Context(), node.Seed{ID: "empty", Check: counted(0)})
-		must(c.t, err)
+		must(c.t, c.Node("n1").NoteRestore(c.t.Context(), false))
 	}},
 	{task: "hinted handoff", says: "unable to deliver missed writes to n2", cause: func(c *taskCluster) {
 		c.Kill("n2")

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 
@@ -37,4 +38,21 @@ func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
 		}
 	}
 	return err
+}
+
+// Notes is state of another package that every member must have from the moment that it is admitted. It travels in
+// the same messages as the ring, so it should be small. The methods are called concurrently.
+type Notes interface {
+	// ForJoiners returns the state of this node, which has a ring. It may be nil.
+	ForJoiners() json.RawMessage
+	// Adopt durably replaces the state of this node, which has not been admitted yet.
+	Adopt(ctx context.Context, notes json.RawMessage) error
+}
+
+// adoptNotes must succeed before this node adopts the ring in a received message.
+func (k *Keeper) adoptNotes(ctx context.Context, in *Knowledge) error {
+	if k.cfg.Notes == nil || in.version() == 0 || k.hardState().wasMember() {
+		return nil
+	}
+	return k.cfg.Notes.Adopt(ctx, in.Notes)
 }

@@ -33,11 +33,11 @@ func (b *backend) Ready() error { return b.process.Ready() }
 // Started implements httpapi.Node.
 func (b *backend) Started() error { return cmp.Or(b.Node.Started(), b.AwaitedData()) }
 
-// Ready is [node.Node.Ready], but also fails until the node's initial data is loaded.
+// Ready is [node.Node.Ready], but also fails until the cluster's initial data is loaded.
 func (p *Process) Ready() error { return cmp.Or(p.Node.Ready(), p.Node.AwaitedData()) }
 
 // runsOperations is [node.Node.Serves], but also fails while the data of an older release is being migrated.
 func (p *Process) runsOperations() error { return cmp.Or(p.Node.Serves(), p.Substrate.Enabled()) }
 
-// servesClients is runsOperations, but also fails until the node's initial data is loaded.
+// servesClients is runsOperations, but also fails until the cluster's initial data is loaded.
 func (p *Process) servesClients() error { return cmp.Or(p.runsOperations(), p.Node.AwaitedData()) }

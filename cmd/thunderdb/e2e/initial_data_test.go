@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -68,7 +69,7 @@ func TestNodesThatCreateAClusterLoadAllTheirFiles(t *testing.T) {
 				files = append(files, n.giveInitialData(t))
 			}
 			writeInitialData(t, files[0], "a 0\na 1\n")
-			writeInitialData(t, files[1], "b 2\ndeleted file\n")
+			writeInitialData(t, files[1], "b 2\n")
 			writeInitialData(t, files[3], "d 4\n")
 			if err := syscall.Mkfifo(files[2], 0o600); err != nil {
 				t.Fatal(err)
@@ -76,53 +77,77 @@ func TestNodesThatCreateAClusterLoadAllTheirFiles(t *testing.T) {
 			for _, n := range founders {
 				n.start()
 			}
-			founders[0].awaitLogged("data: loaded")
-			founders[1].awaitLogged("data: loaded")
-			expect(t, 204, http.MethodDelete, founders[0].key("deleted"), "")
-			expect(t, 503, http.MethodGet, founders[2].key("a"), "")
+			awaitStatusText(t, founders[0], "no keys until the initial data is loaded", true)
+			for _, n := range founders {
+				expect(t, 503, http.MethodGet, n.key("a"), "")
+			}
+
+			writeInitialData(t, files[2], "c 3\n")
+			for _, n := range founders {
+				n.awaitLogged("data: loaded")
+			}
 			late.start()
 			if err := late.ended(t); err == nil || !strings.Contains(late.logText(), "thunderdb import "+files[3]) {
 				t.Errorf("the late node has exited with %v", err)
 			}
-
-			writeInitialData(t, files[2], "deleted slow\nc 3\n")
-			founders[2].awaitLogged("data: loaded")
 			if store.lists { // The keys of other stores do not move to the nodes that join.
-				awaitPairs(t, founders[0], "a=1 b=2 c=3 d= deleted=")
+				awaitPairs(t, founders[0], "a=1 b=2 c=3 d=")
 			}
 			awaitMembers(t, founders, 3)
 		})
 	}
 }
 
-func TestInterruptedLoadOfInitialDataContinues(t *testing.T) {
-	t.Parallel()
-	const keys = 200_000
+// interruptedKeys is the number of keys in the file of interruptLoad.
+const interruptedKeys = 200_000
+
+// interruptLoad starts a node with a large file, and stops it once it has stored a part. It returns the path of the file,
+// which is not left in the node's flags.
+func (n *node) interruptLoad(t *testing.T, signal syscall.Signal) string {
+	t.Helper()
 	var content strings.Builder
-	for i := range keys {
+	for i := range interruptedKeys {
 		fmt.Fprintf(&content, "key-%d file\n", i)
 	}
-	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+	flags := slices.Clone(n.args)
+	file := n.giveInitialData(t)
+	writeInitialData(t, file, content.String())
+	n.start()
+	await(t, 3*time.Minute, func() error {
+		state, err := n.status()
+		if err == nil && (len(state.Members) != 1 || state.Members[0].Keys == 0) {
+			err = fmt.Errorf("the members are %+v", state.Members)
+		}
+		return err
+	})
+	n.signal(signal)
+	_ = n.ended(t) // SIGKILL is an error.
+	n.args = flags
+	return file
+}
+
+func TestInterruptedLoadOfInitialDataIsFinishedOrRemoved(t *testing.T) {
+	t.Parallel()
+	for signal, finishes := range map[syscall.Signal]bool{syscall.SIGKILL: true, syscall.SIGTERM: false} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()
 			n := newNodes(t, 1)[0]
 			n.args = append(n.args, onDisk(t.TempDir())...)
-			writeInitialData(t, n.giveInitialData(t), content.String())
+			file := n.interruptLoad(t, signal)
 			n.start()
-			await(t, 3*time.Minute, func() error {
-				state, err := n.status()
-				if err == nil && (len(state.Members) != 1 || state.Members[0].Keys == 0) {
-					err = fmt.Errorf("the members are %+v", state.Members)
-				}
-				return err
-			})
-			n.signal(signal)
-			_ = n.ended(t) // SIGKILL is an error.
+			awaitStatusText(t, n, "--data /dev/null", true)
+			expect(t, 503, http.MethodGet, n.key("key-0"), "")
 
-			n.start()
+			want := interruptedKeys
+			if !finishes {
+				file = os.DevNull
+				want = 0
+			}
+			n.args = append(n.args, "--data", file)
+			n.restartAs(n.program)
 			n.succeed("status", "--wait")
-			if got := strings.Count(n.succeed("keys"), "\n"); got != keys {
-				t.Errorf("the node has %d of %d keys", got, keys)
+			if got := strings.Count(n.succeed("keys"), "\n"); got != want {
+				t.Errorf("the node has %d keys, want %d", got, want)
 			}
 		})
 	}
@@ -175,24 +200,22 @@ func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 	awaitStatusText(t, nodes[0], "--data", false)
 }
 
-func TestInitialDataIsLoadedBesideTheLastRelease(t *testing.T) {
+// The last release served the part that it had loaded, so clients may have changed it.
+func TestClusterInUseKeepsServingAfterTheLastReleaseInterruptedItsLoad(t *testing.T) {
 	t.Parallel()
-	last := lastRelease(t).program(t)
-	for name, loader := range map[string]string{"by this version": binary, "by the last release": last} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			nodes := newNodes(t, 3)
-			writeInitialData(t, nodes[2].giveInitialData(t), "twice 1\ntwice 2\n")
-			for i, program := range []string{last, binary, loader} { // This version would bootstrap a cluster at its own level.
-				n := nodes[i]
-				n.program = program
-				n.args = append(n.args, onDisk(t.TempDir())...)
-				if i > 0 {
-					n.args = append(n.args, "--join", nodes[0].ip+":7946")
-				}
-				n.start()
-			}
-			awaitPairs(t, nodes[0], "twice=2")
-		})
-	}
+	n := newNodes(t, 1)[0]
+	n.program = lastRelease(t).program(t)
+	n.args = append(n.args, onDisk(t.TempDir())...)
+	file := n.interruptLoad(t, syscall.SIGKILL)
+	n.start()
+	n.succeed("status", "--wait")
+	n.succeed("put", "key-1", "client")
+
+	n.restartAs(binary)
+	awaitPairs(t, n, "key-1=client")
+	n.args = append(n.args, "--data", file)
+	n.restartAs(binary)
+	n.awaitDataSkipped(t, 0)
+	awaitStatusText(t, n, "thunderdb import "+file, true)
+	awaitPairs(t, n, "key-1=client")
 }

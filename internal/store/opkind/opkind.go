@@ -11,7 +11,7 @@ import "github.com/thunderdb/thunderdb/kv"
 type Kind uint8
 
 const (
-	// Other is a request to a replica, a message, or a verb of a newer release.
+	// Other is a request to a replica, a message, or an operation that only another release knows.
 	Other Kind = iota
 	// Read is a Get.
 	Read
@@ -42,10 +42,12 @@ func Of(op *kv.Op) Kind {
 		return Blind
 	case op.If == nil:
 		return Write
-	case op.Verb == kv.Put && op.Blind && op.If.NoneMatchAny && (!op.If.Matches || IsInitial(op)):
-		return Create
+	case op.Verb != kv.Put || !op.Blind || !op.If.NoneMatchAny:
+		return Dependent
+	case op.If.Matches: // Release 0.15.0 loads initial data like this. A conditional write would give another result.
+		return Other
 	}
-	return Dependent
+	return Create
 }
 
 // Plain reports whether k is an unconditional write.
@@ -63,39 +65,6 @@ func MakeBlind(op *kv.Op) { op.Blind = true }
 // NewCreate returns a Put of kind [Create].
 func NewCreate(e kv.Entry) kv.Op {
 	return kv.Op{Verb: kv.Put, Entry: e, Blind: true, If: &kv.Condition{NoneMatchAny: true}}
-}
-
-// NeverWritten returns a condition that holds only for a key without an entry or a tombstone, unless a flush, purge or
-// eviction may have removed one.
-func NeverWritten() *kv.Condition {
-	return &kv.Condition{NoneMatchAny: true, Matches: true, Tombstones: true, Since: 1}
-}
-
-// MakeInitial turns an operation from [NewCreate] into a write of initial data. Such a write always keeps its version. It
-// has the condition [NeverWritten], but also replaces an entry whose version has the same Node and is not newer.
-//
-// With unread, the sender guarantees that no other entry is older than the write, so the coordinator need not read the key.
-// A newer entry then makes the write fail, but not with kv.ErrPrecondition.
-func MakeInitial(op *kv.Op, unread bool) {
-	op.If = initial
-	if unread {
-		op.If = initialUnread
-	}
-}
-
-// Any Since before the first possible write has the same effect, so its value can tell the two forms apart.
-var (
-	initial       = NeverWritten()
-	initialUnread = &kv.Condition{NoneMatchAny: true, Matches: true, Tombstones: true, Since: 2}
-)
-
-// IsUnread reports whether an operation is from [MakeInitial] with unread.
-func IsUnread(op *kv.Op) bool { return IsInitial(op) && op.If.Since == initialUnread.Since }
-
-// IsInitial reports whether an operation is from [MakeInitial].
-func IsInitial(op *kv.Op) bool {
-	isBlindPut := op.Verb == kv.Put && op.Blind
-	return isBlindPut && SeesTombstones(op) && op.If.NoneMatchAny && op.If.Matches
 }
 
 // NewRead returns a Get. Unless withValue is set, its result may lack the value.

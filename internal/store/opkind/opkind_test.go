@@ -28,6 +28,7 @@ func TestOf(t *testing.T) {
 		"repair":                 {NewRepair(kv.Entry{}), Other},
 		"discard":                {NewDiscard(kv.Ref{}), Other},
 		"publish":                {NewPublish(nil, nil, true), Other},
+		"initial data of 0.15.0": {kv.Op{Verb: kv.Put, Blind: true, If: &kv.Condition{NoneMatchAny: true, Matches: true}}, Other},
 		"unknown verb":           {kv.Op{Verb: 200}, Other},
 	} {
 		if got := Of(&tt.op); got != tt.want {

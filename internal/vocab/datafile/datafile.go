@@ -9,12 +9,8 @@ import (
 	"sync/atomic"
 )
 
-var (
-	// ErrLate is the error for a new node whose file the cluster will never load.
-	ErrLate = errors.New("the cluster already has its initial data, and has never loaded this file")
-	// ErrIncomplete is the error for a load that has left out keys which a client may have deleted.
-	ErrIncomplete = errors.New("clients may have deleted them before a flush, purge or eviction")
-)
+// ErrLate is the error for a new node whose file the cluster will never load.
+var ErrLate = errors.New("only the nodes that create a cluster load a file, and this cluster has never loaded this one")
 
 // Refusal is an error that another attempt with the same file would repeat.
 type Refusal struct{ Reason error }
@@ -22,72 +18,32 @@ type Refusal struct{ Reason error }
 func (r Refusal) Error() string { return r.Reason.Error() }
 func (r Refusal) Unwrap() error { return r.Reason }
 
-// Outcome is what became of a file. The values are stored, and sent between nodes.
-type Outcome string
-
-// The outcomes. All but Pending are final for a file's content.
-const (
-	Pending Outcome = ""
-	Loaded  Outcome = "loaded"
-	// Skipped means that the cluster had finished loading other content.
-	Skipped Outcome = "skipped"
-	// Empty means that the file has no records. It does not count as the cluster's initial data.
-	Empty Outcome = "empty"
-)
-
-// These outcomes occur only in the data of releases that kept serving after a partial load.
-const (
-	// Invalid means that only the valid lines were loaded.
-	Invalid Outcome = "invalid"
-	// Doubtful means that some keys were left out, because a client may have deleted them.
-	Doubtful Outcome = "doubtful"
-)
-
-// Report describes a file that needs an operator's attention.
-type Report struct {
-	// Path is quoted for a shell. It is "" for a pipe, and for the data of an embedded node.
-	Path    string
-	Outcome Outcome
-}
-
-// Offer is a node's announcement that it has a file.
-type Offer struct {
-	// ID identifies the content. It is "" until the node has read the file.
-	ID string `json:"id,omitempty"`
-}
-
 // Tracker holds the state of a node's file. The zero value has no file. It is safe for concurrent use.
 type Tracker struct {
 	awaited atomic.Bool // Every request reads it.
 
-	mu      sync.Mutex // guards what follows
-	offer   *Offer
-	report  Report
-	failure error
+	mu        sync.Mutex // guards what follows
+	path      string
+	isMissing bool
+	failure   error
 }
 
-// Announce records that the node has a file, which it has yet to read. path is as in [Report].
+// Announce records that the node has a file. path is quoted for a shell. It is "" for a pipe, and for the data of an
+// embedded node.
 func (t *Tracker) Announce(path string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.offer = &Offer{}
-	t.report = Report{Path: path}
+	t.path = path
+	t.isMissing = false
 	t.failure = nil
 	t.awaited.Store(true)
 }
 
-// Identify records the ID of the file's content.
-func (t *Tracker) Identify(id string) {
+// Conclude records that the node is done with its file. isMissing says that the cluster may lack some of its records.
+func (t *Tracker) Conclude(isMissing bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.offer = &Offer{ID: id}
-}
-
-// Conclude records a final outcome.
-func (t *Tracker) Conclude(outcome Outcome) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.report.Outcome = outcome
+	t.isMissing = isMissing
 	t.awaited.Store(false)
 }
 
@@ -98,7 +54,7 @@ func (t *Tracker) Fail(err error) {
 	t.failure = err
 }
 
-// Awaited reports whether a file was announced, and has no final outcome yet.
+// Awaited reports whether a file was announced, and has not been concluded.
 func (t *Tracker) Awaited() bool { return t.awaited.Load() }
 
 // Failure returns the error of [Tracker.Fail], or nil.
@@ -108,21 +64,11 @@ func (t *Tracker) Failure() error {
 	return t.failure
 }
 
-// Offer returns nil if the node has no file. The result must not be modified.
-func (t *Tracker) Offer() *Offer {
+// Missing returns the arguments of [Tracker.Announce] and [Tracker.Conclude].
+func (t *Tracker) Missing() (path string, isMissing bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.offer
-}
-
-// Report returns nil unless the node serves without all of its file.
-func (t *Tracker) Report() *Report {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if outcome := t.report.Outcome; outcome == Pending || outcome == Loaded || outcome == Empty {
-		return nil
-	}
-	return new(t.report)
+	return t.path, t.isMissing
 }
 
 // The tracker and the path travel in contexts, because fields of node.Config and server.Seed would be a permanent part
@@ -145,7 +91,7 @@ func TrackerFrom(ctx context.Context) *Tracker {
 	return new(Tracker)
 }
 
-// WithPath returns a context for server.Server.LoadOnce that names the file. path is as in [Report].
+// WithPath returns a context for server.Server.LoadOnce that names the file. path is as in [Tracker.Announce].
 func WithPath(ctx context.Context, path string) context.Context {
 	return context.WithValue(ctx, pathKey{}, path)
 }

@@ -142,9 +142,6 @@ type Load struct {
 	pause  *pauseDetector
 	sizes  loadSizes
 
-	seed   *seedTally  // It is nil unless the records are those of a seed; see seed_write.go.
-	unread atomic.Bool // No client's entry is older than they are.
-
 	announcement announcement
 	exhausted    atomic.Bool // A batch has used up its retries.
 	sampled      atomic.Bool // The nodes have been asked whether they have clients.
@@ -319,7 +316,7 @@ func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQ
 		var b batch
 		for w := range q.full {
 			w.sort()
-			for limits := l.limitsFor(owner); w.take(&b, limits); limits = l.limitsFor(owner) {
+			for limits := l.nextBatch(owner); w.take(&b, limits); limits = l.nextBatch(owner) {
 				turns.run(max(limits.bytes, b.bytes), func() { s.store(&b) })
 			}
 			oversize.release(w)
@@ -328,13 +325,6 @@ func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQ
 		s.awaitAbandoned()
 	})
 	return q
-}
-
-// limitsFor returns the limits of an owner's next batch.
-func (l *Load) limitsFor(owner string) batchLimits {
-	limits := l.nextBatch(owner)
-	limits.unread = l.unread.Load()
-	return limits
 }
 
 // finish sends the partial windows, and closes the queues once they are stored. mu is held.

@@ -14,7 +14,7 @@ import (
 // Records have no tickets, so a crash, a pause or a ring change can leave their outcome unknown. A load sends failed
 // records again by these rules:
 //
-//  1. A record that has reached no replica can always be sent again. So can a seed's, which has a fixed version.
+//  1. A record that has reached no replica can always be sent again.
 //  2. If its outcome is unknown, a read of its key decides (resend_check.go).
 //  3. A coordinator that has not answered may still run the record until its deadline. A record that overwrites waits
 //     for that, or it could replace later records. For any other, only the end of the load waits.
@@ -160,7 +160,7 @@ func (r *resend) update(record *failedRecord, result kv.Result, sent attempt) {
 		// It may have met its own earlier attempt on a minority of the replicas. The next read decides.
 	case !isTransient(err):
 		record.closed = true
-	case errors.Is(err, peer.ErrNotSent), r.load.seed != nil:
+	case errors.Is(err, peer.ErrNotSent):
 	case r.opOf(record).Need != 0: // A read cannot tell how many replicas have stored it.
 		record.closed = true
 	default:

@@ -3,7 +3,6 @@ package bulk
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -16,54 +15,61 @@ type seedProgress struct {
 	records int64 // in the file
 }
 
-// percent returns the share of the records that are done. It is below 100, because the load has not ended.
-func (p *seedProgress) percent() int {
-	done := p.load.Stored() + p.load.Existing() + p.load.Failed()
-	return int(min(99, 100*done/max(1, p.records)))
-}
+// percent returns the share of the records that are stored. It is below 100, because the load has not ended.
+func (p *seedProgress) percent() int { return int(min(99, 100*p.load.Stored()/max(1, p.records))) }
 
-// isAwaited reports whether the node has a file that it may have to load. A member of a cluster that has its initial data
-// knows the answer without reading the file or asking others, so its restarts take no longer than without one.
-func (s *Seeder) isAwaited() bool {
-	return s.File.Awaited() && s.Log.snapshot().mayLoad(s.Self.Name)
+// awaitsData reports whether the node knows of initial data that may be incomplete. A member of an open cluster
+// knows the answer without reading its file or asking others, so its restarts take no longer than without one.
+func (s *Seeder) awaitsData() bool {
+	if s.Self.Keeper.State() == nil {
+		return s.File.Awaited()
+	}
+	return s.mayPlanAlone() || s.Log.snapshot().isClosed() // In this order, a new plan leaves no gap.
 }
 
 // Awaited implements node.Node.AwaitedData.
 func (s *Seeder) Awaited() error {
-	if !s.isAwaited() {
+	if s.Self.Keeper.State() == nil && !s.File.Awaited() {
+		// A request that waits for a ring must not be admitted to that of a closed cluster.
+		if err := s.Self.Serves(); err != nil {
+			return err
+		}
+	}
+	if !s.awaitsData() {
 		return nil
 	}
-	reason := errors.New("its initial data is not loaded yet")
+	reason := errors.New("the cluster's initial data is not loaded yet; thunderdb status has details")
 	if progress := s.progress.Load(); progress != nil {
-		reason = fmt.Errorf("it is loading its initial data (%d%%)", progress.percent())
+		reason = fmt.Errorf("it is loading the cluster's initial data (%d%%)", progress.percent())
 	}
 	return member.NotReadyBecause(reason)
 }
 
 // HasData reports whether the node knows that the cluster has initial data, or may be about to.
-func (s *Seeder) HasData() bool { return s.isAwaited() || s.Log.snapshot().hasData() }
+func (s *Seeder) HasData() bool { return s.awaitsData() || s.Log.snapshot().hasFiles() }
 
 // Annotate adds the state of the initial data to the node's report.
 func (s *Seeder) Annotate(stats *health.Stats) {
 	stats.InitialData = s.HasData()
-	if report := s.File.Report(); report != nil {
-		stats.DataFile = &health.DataFile{Path: report.Path, Outcome: string(report.Outcome)}
+	if path, isMissing := s.File.Missing(); isMissing {
+		stats.DataFile = &health.DataFile{Path: path}
 	}
-	if started := s.Log.snapshot().partialSince(); started != 0 {
-		stats.PartialData = time.UnixMilli(started)
-	}
-	if !s.isAwaited() {
+	if !s.awaitsData() {
 		return
 	}
-	stats.DataLoad = &health.DataLoad{Undecided: s.Self.Keeper.State() == nil && !s.joinsToLoad.Load()}
-	if stats.DataLoad.Undecided && s.joining.Load() != nil {
+	load := &health.DataLoad{HasFile: s.File.Awaited(), Undecided: s.Self.Keeper.State() == nil}
+	stats.DataLoad = load
+	if load.Undecided && s.joining.Load() != nil && !s.mayJoin.Load() {
 		stats.Waits = "it is checking its initial data"
 	}
+	for _, turn := range s.Log.snapshot().turnsLeft() {
+		load.Loaders = append(load.Loaders, turn.node)
+	}
 	if progress := s.progress.Load(); progress != nil {
-		stats.DataLoad.Running = true
-		stats.DataLoad.Percent = progress.percent()
+		load.Running = true
+		load.Percent = progress.percent()
 	}
 	if err := s.File.Failure(); err != nil {
-		stats.DataLoad.Error = taskreport.Redact(err.Error())
+		load.Error = taskreport.Redact(err.Error())
 	}
 }

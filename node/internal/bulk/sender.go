@@ -22,11 +22,7 @@ func (s *sender) store(b *batch) {
 		return
 	}
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
-	write := l.write
-	if l.seed != nil {
-		write = l.writeInitial
-	}
-	first := write(b.ops, b.results)
+	first := l.write(b.ops, b.results)
 	r := newResend(l, b, first)
 	r.run()
 	for _, record := range r.all {
@@ -37,9 +33,6 @@ func (s *sender) store(b *batch) {
 
 	var stored, existing int64
 	for i := range b.results {
-		if l.seed != nil {
-			l.seed.note(&b.ops[i].Entry, &b.results[i])
-		}
 		switch result := &b.results[i]; {
 		case result.Err == nil:
 			stored++

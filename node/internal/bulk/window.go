@@ -42,7 +42,6 @@ type batch struct {
 // batchLimits bounds a batch. Its bytes are those of keys and values.
 type batchLimits struct {
 	records, bytes int
-	unread         bool // Records that skip existing keys need no read.
 }
 
 func (w *window) empty() bool { return len(w.order) == 0 }
@@ -118,7 +117,7 @@ func (w *window) take(b *batch, limits batchLimits) bool {
 		b.bytes = size
 		b.ops = append(b.ops, op)
 		b.lines = append(b.lines, line)
-		if opkind.Of(&op) == opkind.Create && !limits.unread { // A batch of these takes many round trips, which share one timeout.
+		if opkind.Of(&op) == opkind.Create { // A batch of these takes many round trips, which share one timeout.
 			limits.records = min(limits.records, batchRecords)
 		}
 	}

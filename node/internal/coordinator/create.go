@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -16,8 +15,7 @@ import (
 
 // createAll runs operations of kind Create, which have distinct keys and the same Need.
 func (c *Coordinator) createAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
-	readsNoKey := !slices.ContainsFunc(ops, func(op kv.Op) bool { return readsKey(&op) })
-	if readsNoKey || allAlone(a.s, ops) { // On an only replica, the keys' locks make the conditions atomic.
+	if allAlone(a.s, ops) { // On an only replica, the keys' locks make the conditions atomic.
 		c.writeAll(ctx, a, ops, results)
 		return
 	}

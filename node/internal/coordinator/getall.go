@@ -67,22 +67,12 @@ func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, cr
 	results := make([]kv.Result, len(reads))
 	inParallel(len(reads), func(i int) func() {
 		if b.hasQuorum(i) {
-			results[i] = c.newestOf(withoutEvictedAttempt(&creates[i], b.answers[i]))
+			results[i] = c.newestOf(b.answers[i])
 			return nil
 		}
 		return func() { results[i], _ = c.readNewest(ctx, s, &reads[i]) }
 	})
 	return results
-}
-
-// withoutEvictedAttempt removes an earlier attempt at a write of initial data from the answers, if another replica's
-// eviction floor rejects it. That write cannot get a new version, so it must be refused instead of failing again.
-func withoutEvictedAttempt(op *kv.Op, answers []quorum.Answer) []quorum.Answer {
-	rejects := func(a quorum.Answer) bool { return space.IsEvictionFloor(a) && a.Entry.Version.Time >= op.Version.Time }
-	if !opkind.IsInitial(op) || !slices.ContainsFunc(answers, rejects) {
-		return answers
-	}
-	return slices.DeleteFunc(slices.Clone(answers), func(a quorum.Answer) bool { return a.Entry.Version == op.Version })
 }
 
 // batchRead is a read of many keys. Its slices and its map are indexed by operation.

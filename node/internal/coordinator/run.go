@@ -34,7 +34,7 @@ type run struct {
 func runOf(f pathFacts, op *kv.Op) run {
 	r := run{path: choosePath(f), length: 1, need: op.Need}
 	switch {
-	case r.path == pathQuorum && f.kind == opkind.Blind, r.path == pathCreate && opkind.IsUnread(op):
+	case r.path == pathQuorum && f.kind == opkind.Blind:
 		r.limit = maxBlindWrites
 	case r.path == pathQuorum, r.path == pathPaxos, r.path == pathCreate, r.path == pathAlone:
 		r.limit = maxLockedKeys

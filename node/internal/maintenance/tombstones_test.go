@@ -97,7 +97,6 @@ func TestHoldThatBeginsDuringAPassStopsItsPurge(t *testing.T) {
 		policy, err := retention.New(t.Context(), retention.Config{
 			Self:    &member.Self{ID: leader.member.Storage, Keeper: leader.Ring, Peers: leader.Peers},
 			Replica: leader.Replica, Grace: retention.Defaults(), Now: leader.Clock.Now, Passed: leader.Clock.Now,
-			Loading: func() int64 { return 0 },
 		})
 		must(t, err)
 		c.nodes[1].disk.hook(answerDigests, func() error {

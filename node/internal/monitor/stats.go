@@ -53,7 +53,7 @@ type Monitor struct {
 	Space   *space.Tracker
 	// Annotate adds what only other components know to this node's report.
 	Annotate func(*health.Stats)
-	// AwaitedData returns an error until the node's initial data is loaded.
+	// AwaitedData returns an error until the cluster's initial data is loaded.
 	AwaitedData func() error
 	// HasInitialData returns health.Stats.InitialData.
 	HasInitialData func() bool

@@ -31,7 +31,7 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 	if err := replica.Reset(ctx, meta); err != nil {
 		return fmt.Errorf("quarantine the store: %w", err)
 	}
-	empty, err := isEmpty(ctx, store, r.Partitions)
+	empty, err := IsEmpty(ctx, store, r.Partitions)
 	if err != nil {
 		return err
 	}

@@ -156,7 +156,7 @@ func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
 	if q.Storage != r.Self.ID {
 		q.quarantineRecord = quarantineRecord{}
 	}
-	empty, err := isEmpty(ctx, r.Store, r.Partitions)
+	empty, err := IsEmpty(ctx, r.Store, r.Partitions)
 	q.empty = empty && !r.hasSetAside()
 	if err != nil || (q.empty && q.Former == nil) {
 		return err
@@ -171,8 +171,8 @@ func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
 	return r.Self.Pool.Update(func(f *membership.NodeMeta) { f.Cluster = membership.Newcomer(q.Cluster) })
 }
 
-// isEmpty reports whether a store has no entries that can be listed.
-func isEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) {
+// IsEmpty reports whether a store has no entries that can be listed.
+func IsEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) {
 	scanner, ok := store.(kv.Scanner)
 	if !ok {
 		return true, nil

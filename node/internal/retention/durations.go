@@ -21,7 +21,7 @@ type Durations struct {
 	ExportMargin time.Duration
 	// Normal is the grace period without holds or pressure.
 	Normal time.Duration
-	// Max is the grace period during the hold of an export or a load.
+	// Max is the grace period during the hold of an export.
 	Max time.Duration
 	// Watch is the grace period during the hold of a watch, and how long that lasts after the watch was last open.
 	Watch time.Duration

@@ -41,7 +41,6 @@ type testNode struct {
 	*Policy
 	passed               int64
 	threshold, recovered int64
-	loading              int64
 	noMarks              bool
 	meta                 map[string][]byte
 	saveErr              error
@@ -57,7 +56,7 @@ func newNode(t *testing.T) *testNode {
 	var err error
 	n.Policy, err = New(t.Context(), Config{
 		Grace: grace, OutageGrace: outageGrace, Self: &member.Self{Keeper: keeper}, Replica: n, Meta: n,
-		Now: func() int64 { return now }, Passed: func() int64 { return n.passed }, Loading: func() int64 { return n.loading },
+		Now: func() int64 { return now }, Passed: func() int64 { return n.passed },
 	})
 	must(t, err)
 	return n

@@ -159,7 +159,6 @@ func (p *Policy) heldFrom(cluster State) int64 {
 			from = min(from, oldest)
 		}
 	}
-	keepFor(grace.Max, p.cfg.Loading())
 	keepFor(grace.Max, p.holds.export.at.Load()-grace.ExportMargin.Milliseconds())
 	keepFor(grace.Watch, p.holds.watch.at.Load()-grace.ExportMargin.Milliseconds())
 	return earliest(from, p.extendedFrom(cluster.Threshold))

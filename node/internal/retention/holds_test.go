@@ -13,9 +13,9 @@ func TestHeldFrom(t *testing.T) {
 	const minute = time.Minute
 	longExport := []Extension{{From: ago(3 * time.Hour), Renewed: ago(minute)}}
 	for name, test := range map[string]struct {
-		cluster          State
-		restore, loading int64
-		want             int64
+		cluster State
+		restore int64
+		want    int64
 	}{
 		"no hold":              {want: now},
 		"a running restore":    {restore: ago(Defaults().RestoreHold) + 1, want: 0},
@@ -33,9 +33,6 @@ func TestHeldFrom(t *testing.T) {
 		"a watch and an export":      {cluster: State{Watch: now, Export: ago(minute)}, want: ago(max(maxGrace, Defaults().Watch))},
 		"a threshold past the watch": {cluster: State{Watch: ago(minute), Threshold: ago(minute)}, want: now},
 
-		"a load":                    {loading: ago(minute), want: ago(maxGrace)},
-		"a threshold past the load": {loading: ago(minute), cluster: State{Threshold: ago(minute) + 1}, want: now},
-
 		"a long export":                    {cluster: State{Extensions: longExport}, want: ago(3*time.Hour + maxGrace/16)},
 		"a threshold past the long export": {cluster: State{Extensions: longExport, Threshold: ago(3 * time.Hour)}, want: now},
 		"a lapsed long export": {
@@ -43,7 +40,6 @@ func TestHeldFrom(t *testing.T) {
 		},
 	} {
 		n := newNode(t)
-		n.loading = test.loading
 		n.holds.restore.Store(test.restore)
 		n.holds.export.note(test.cluster.Export, now)
 		n.holds.watch.note(test.cluster.Watch, now)
