@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -118,6 +120,20 @@ func expectRedisLoading(t *testing.T, addr string) {
 	for _, command := range commands {
 		if command.Err() == nil { // The code depends on whether the client may repeat the pipeline.
 			t.Errorf("%s has succeeded in a pipeline", command.Name())
+		}
+	}
+	for _, keys := range []int{2, 4, 100} { // A pipeline's route depends on its length.
+		writes := c.Pipeline()
+		for i := range keys {
+			writes.Incr(t.Context(), strconv.Itoa(i))
+			writes.Expire(t.Context(), strconv.Itoa(i), time.Minute)
+		}
+		replies, _ := writes.Exec(t.Context())
+		for _, reply := range replies {
+			mayBeUnsafeToResend := keys == 100 && redis.HasErrorPrefix(reply.Err(), "UNAVAILABLE ")
+			if !mayBeUnsafeToResend {
+				expect(reply.Name()+" in a pipeline of writes", reply.Err())
+			}
 		}
 	}
 	if err := c.Info(t.Context()).Err(); err != nil {

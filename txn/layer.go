@@ -86,7 +86,7 @@ func New(cfg Config) *Layer {
 // Unavailable returns a layer without a node, which fails every request with err.
 func Unavailable(err error) *Layer {
 	l := New(Config{})
-	l.Attach(unavailableNode{err: err})
+	l.Attach(NoNode{reason: err})
 	return l
 }
 

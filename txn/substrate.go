@@ -27,9 +27,6 @@ type Substrate interface {
 	Replicas(key []byte) []string
 	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
 	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
-
-	// A layer may call the following methods although it does not run; see [NoNode].
-
 	Ring() *ring.Ring
 	AdvanceClock(to uint64) uint64
 	MajorityUp(key []byte) bool
@@ -43,47 +40,6 @@ type Substrate interface {
 }
 
 var _ Substrate = node.Substrate{}
-
-// NoNode is the Substrate of a layer without a node, and a base for partial substrates. Its other methods panic.
-type NoNode struct{ Substrate }
-
-// Ring returns nil.
-func (NoNode) Ring() *ring.Ring { return nil }
-
-// AdvanceClock returns its argument.
-func (NoNode) AdvanceClock(to uint64) uint64 { return to }
-
-// MajorityUp returns true.
-func (NoNode) MajorityUp([]byte) bool { return true }
-
-// Immediate returns false.
-func (NoNode) Immediate() bool { return false }
-
-// Slowness returns nil.
-func (NoNode) Slowness() *slowness.Verdict { return nil }
-
-// NoteLongWork does nothing.
-func (NoNode) NoteLongWork() {}
-
-// Cache returns nil.
-func (NoNode) Cache() evict.Cache { return nil }
-
-// Evicted does nothing.
-func (NoNode) Evicted([]byte) {}
-
-// WriteLatency returns 0.
-func (NoNode) WriteLatency() time.Duration { return 0 }
-
-// CountRequests does nothing.
-func (NoNode) CountRequests(int, time.Time) {}
-
-// unavailableNode is never enabled, so a layer that does not run calls none of its other methods.
-type unavailableNode struct {
-	NoNode
-	err error
-}
-
-func (n unavailableNode) Enabled() error { return n.err }
 
 // attachedNode is a Substrate with what the layer derives from it.
 type attachedNode struct {
