@@ -76,8 +76,8 @@ func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun
 	if err != nil && (dryRun || count == 0) {
 		return err
 	}
-	if count == 0 && r.Start == "" && r.End == "" {
-		err = checkUnmatchedPrefix(r.Prefix, listerOf(cmd.Context(), c))
+	if count == 0 {
+		err = checkRange(cmd.Context(), c, r, listerOf(cmd.Context(), c))
 	}
 	outcome := "deleted"
 	if dryRun {

@@ -68,9 +68,8 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush(), l.omitted)
-			onlyPrefix := l.pattern == "" && l.selected.Start == "" && l.selected.End == ""
-			if err == nil && l.printed == 0 && onlyPrefix {
-				return checkUnmatchedPrefix(l.selected.Prefix, listerOf(cmd.Context(), c))
+			if err == nil && l.printed == 0 {
+				return checkRange(cmd.Context(), c, *l.selected, listerOf(cmd.Context(), c))
 			}
 			return err
 		})

@@ -107,6 +107,9 @@ func (s *tokenScope) check() error {
 	if s.prefix != "" && !slices.Contains(s.permissions, "read") && !slices.Contains(s.permissions, "write") {
 		return errors.New("--prefix needs --allow read or write")
 	}
+	if strings.HasSuffix(s.prefix, "*") {
+		return fmt.Errorf("--prefix %q would allow only keys with a literal *, because a prefix has no wildcards; leave out the *", s.prefix)
+	}
 	return nil
 }
 

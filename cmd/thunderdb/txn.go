@@ -29,6 +29,9 @@ and the exit code is 8. If an operation fails, nothing is changed. See docs/use/
 				if err != nil {
 					return fmt.Errorf("read the transaction: %w", err)
 				}
+				if err := checkTxn(cmd.Context(), c, doc); err != nil {
+					return err
+				}
 				result, err := c.TxnJSON(cmd.Context(), doc)
 				if err != nil {
 					return err

@@ -36,9 +36,13 @@ func (list keyLister) hasAny(prefix string) (found bool) {
 	return found
 }
 
-// mayMatch reports whether a key matches a pattern, or the listing fails.
+// mayMatch reports whether a key matches a pattern, or the listing fails. A pattern that reaches beyond the token's prefix
+// matches nothing, because the wildcard is then part of that prefix.
 func (list keyLister) mayMatch(pattern string) bool {
 	for k, err := range list(string(glob.Prefix([]byte(pattern)))) {
+		if errors.Is(err, client.ErrForbidden) {
+			return false
+		}
 		if err != nil || glob.Match([]byte(pattern), []byte(k.RawKey())) {
 			return true
 		}
@@ -54,16 +58,43 @@ func checkUnmatchedPrefix(prefix string, list keyLister) error {
 	return nil
 }
 
+// checkRange returns an error if a range selects nothing, and its prefix or one of its bounds was meant as a pattern.
+func checkRange(ctx context.Context, c *client.Client, r client.KeyRange, list keyLister) error {
+	if strings.ContainsAny(r.Prefix, wildcards) && !list.hasAny(r.Prefix) {
+		return checkUnmatchedPrefix(r.Prefix, list)
+	}
+	for _, bound := range []string{r.Start, r.End} {
+		isPattern := likeAPattern.MatchString(bound) && !list.hasAny(bound) && list.mayMatch(bound+"*")
+		if isPattern && isEmptyRange(ctx, c, r) {
+			return usageError{fmt.Errorf("the range selects nothing, because its bound %q has no wildcards; to select the keys that start with a text, use a prefix", bound)}
+		}
+	}
+	return nil
+}
+
+// isEmptyRange reports whether a range is known to have no key.
+func isEmptyRange(ctx context.Context, c *client.Client, r client.KeyRange) bool {
+	for range c.SortedKeys(ctx, r, 1) {
+		return false
+	}
+	return true
+}
+
 // checkKeyToDelete returns an error if a key does not exist, and was meant as a pattern.
 func checkKeyToDelete(ctx context.Context, c *client.Client, key string, opts []client.Option) error {
-	if !likeAPattern.MatchString(key) {
-		return nil
-	}
-	// A token may be allowed to delete but not to read, so other errors do not count.
-	if _, err := c.Head(ctx, key, opts...); !errors.Is(err, client.ErrNotFound) || !listerOf(ctx, c).mayMatch(key) {
+	if !isMissingPattern(ctx, c, key, opts) || !listerOf(ctx, c).mayMatch(key) {
 		return nil
 	}
 	return wildcardError("key", key, "replace it with "+flagText("prefix", strings.TrimRight(key, "*"))+", and try that with --dry-run first")
+}
+
+// isMissingPattern reports whether a key looks like a pattern, and does not exist.
+func isMissingPattern(ctx context.Context, c *client.Client, key string, opts []client.Option) bool {
+	if !likeAPattern.MatchString(key) {
+		return false
+	}
+	_, err := c.Head(ctx, key, opts...)
+	return errors.Is(err, client.ErrNotFound) // A token may be allowed to delete but not to read, so other errors do not count.
 }
 
 // checkWatch returns an error if a new watch was meant as a pattern, and no key begins with its text. It is about keys that
