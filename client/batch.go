@@ -59,8 +59,8 @@ func (r *BatchResult) RawKey() string { return decode(r.Key, r.KeyB64) }
 // RawValue returns the value read by a get operation.
 func (r *BatchResult) RawValue() []byte { return []byte(decode(r.Value, r.ValueB64)) }
 
-// Err returns the operation's error, or nil if it succeeded. A write that failed with
-// [ErrInternal], [ErrUnavailable] or [ErrTimeout] also matches [ErrUnclear].
+// Err returns the operation's error, or nil if it succeeded. It also matches [ErrUnclear] if the
+// operation is a write that may have been applied.
 func (r *BatchResult) Err() error {
 	if r.Status < 300 {
 		return nil
@@ -74,7 +74,8 @@ func (r *BatchResult) Err() error {
 		}
 	}
 	var err error = p
-	if r.Op != "get" && (errors.Is(p, ErrInternal) || errors.Is(p, ErrUnavailable) || errors.Is(p, ErrTimeout)) {
+	if r.Op != "get" && (!r.Until.IsZero() || errors.Is(p, ErrInternal)) {
+		p.Applied = "unknown"
 		err = fmt.Errorf("%w: %w", ErrUnclear, p)
 	}
 	return fmt.Errorf("%s %q: %w", r.Op, r.RawKey(), err)
@@ -131,7 +132,26 @@ func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]Ba
 	if err != nil {
 		return nil, fmt.Errorf("batch: %w", err)
 	}
+	if r.wasUnclear {
+		markUnclear(results, time.Now().Add(maxLateness))
+	}
 	return results, nil
+}
+
+// maxLateness is how long a node may still apply a write that it has not answered, including the clocks' skew.
+const maxLateness = 10*time.Second + 500*time.Millisecond
+
+// markUnclear gives an unknown outcome to the failed writes of a repeated batch, which an earlier attempt may have applied.
+func markUnclear(results []BatchResult, until time.Time) {
+	for i := range results {
+		r := &results[i]
+		if r.Op == "get" || r.Status < 300 || !r.Until.IsZero() {
+			continue
+		}
+		r.Error = "an attempt has an unknown outcome (a later attempt: " + title(r.Status) + ")"
+		r.Status = http.StatusServiceUnavailable
+		r.Until = until
+	}
 }
 
 // isRefused reports whether all operations of a batch have found too few replicas, and certainly changed nothing.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -19,7 +20,7 @@ func TestBatch(t *testing.T) {
 			{"op":"put","key":"a","status":201,"etag":"\"1\""},
 			{"op":"get","key_b64":"/w==","status":200,"value_b64":"AP8="},
 			{"op":"get","key":"c","status":404,"error":"no such key"},
-			{"op":"delete","key":"d","status":503,"error":"n2 does not answer"},
+			{"op":"delete","key":"d","status":503,"error":"n2 does not answer","until":"2030-01-01T00:00:00Z"},
 			{"op":"put","key":"e","status":507,"error":"full"}]`)
 	})
 	put := client.PutOp("a", []byte("\xff"))
@@ -46,6 +47,20 @@ func TestBatch(t *testing.T) {
 	}
 	if key, value := results[1].RawKey(), results[1].RawValue(); key != "\xff" || string(value) != "\x00\xff" {
 		t.Errorf("read %q, %q", key, value)
+	}
+}
+
+func TestBatchResultIsUnclearOnlyIfItsNodeSaysSo(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{429, 503, 504, 507} {
+		refused := client.BatchResult{Op: "put", Status: status, Error: "nothing was sent"}
+		if err := refused.Err(); errors.Is(err, client.ErrUnclear) {
+			t.Errorf("got %v, want a known outcome", err)
+		}
+		unknown := client.BatchResult{Op: "put", Status: status, Until: time.Now()}
+		if err := unknown.Err(); !errors.Is(err, client.ErrUnclear) {
+			t.Errorf("got %v, want ErrUnclear", err)
+		}
 	}
 }
 

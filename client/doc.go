@@ -24,8 +24,9 @@
 //
 // Test errors with [errors.Is], for example against [ErrNotFound]. An error response is a
 // [*Problem] with further details. A failed write may still take effect if its error matches
-// [ErrUnclear]; otherwise it was not applied. A truncated response is an error. If the last attempt
-// reached no node, the error also matches the reason that a node gave to an earlier one.
+// [ErrUnclear]; otherwise it was not applied. ErrUnclear comes only with the cause of the last attempt
+// that may have been applied. Any other error also matches the reason that a node gave to an earlier
+// attempt, if the last one reached no node. A truncated response is an error.
 //
 // # Retries
 //
@@ -38,8 +39,11 @@
 //
 // A client with several addresses avoids a node that stops answering, and requests /livez from it
 // in the background until it is back. If another node answers, reads and unsent writes move there
-// after a second, or after half of their time limit if that is sooner. Moving takes one attempt,
-// and happens only while two more remain. If requests occupy all connections that the transport's
+// after a second, or after half of their time limit if that is sooner. So does an unconditional
+// [Client.Renew], also after a broken connection. Its node gets only that much time, so that it
+// cannot apply the renewal later. Moving takes one attempt, and happens only while two more remain.
+//
+// If requests occupy all connections that the transport's
 // MaxConnsPerHost allows, the node cannot be probed, so those requests keep their whole time limit.
 // So do requests whose transport wraps another one, and hangs in a dialer that net/http/httptrace cannot see.
 //

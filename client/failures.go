@@ -10,7 +10,7 @@ import (
 type failures struct {
 	last    *failure
 	telling *failure // the latest of those that say most
-	unclear bool     // Some attempt may have been applied.
+	unclear *failure // the latest that may have been applied, or nil
 }
 
 // detail ranks a failure by how much it says about its cause.
@@ -40,7 +40,9 @@ func (f *failure) isUnavailable() bool {
 
 func (s *failures) add(f *failure) {
 	s.last = f
-	s.unclear = s.unclear || f.unclear
+	if f.unclear {
+		s.unclear = f
+	}
 	if s.telling == nil || !f.again || f.detail() >= s.telling.detail() {
 		s.telling = f
 	}
@@ -49,17 +51,41 @@ func (s *failures) add(f *failure) {
 // err returns the request's error. It also matches ctx.Err() if ctx is done, and ErrUnclear if a write may have
 // been applied.
 func (s *failures) err(ctx context.Context, write bool) error {
+	isUnclear := write && s.unclear != nil
 	err := s.last.err
-	if s.telling != s.last {
+	switch {
+	case isUnclear:
+		err = s.unclearCause()
+	case s.telling != s.last:
 		err = &attemptsError{telling: s.telling.err, last: s.last.err}
 	}
 	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
 		err = fmt.Errorf("%w: %w", end, err)
 	}
-	if write && s.unclear {
+	if isUnclear {
 		err = fmt.Errorf("%w: %w", ErrUnclear, err)
 	}
 	return err
+}
+
+// unclearCause returns the error of the latest attempt that may have been applied. It neither matches nor quotes
+// that of another attempt, which could say that nothing was changed, or that the outcome is settled sooner.
+func (s *failures) unclearCause() error {
+	switch {
+	case s.last != s.unclear:
+		return fmt.Errorf("%w (a later attempt: %s)", s.unclear.err, s.last.summary())
+	case s.telling != s.unclear:
+		return fmt.Errorf("%w (an earlier attempt: %s)", s.unclear.err, s.telling.summary())
+	}
+	return s.unclear.err
+}
+
+// summary names the cause of a failure, without what a node has said about its effect.
+func (f *failure) summary() string {
+	if p, isResponse := errors.AsType[*Problem](f.err); isResponse {
+		return p.Title
+	}
+	return f.err.Error()
 }
 
 // attemptsError is the error of a request whose last attempt says less than an earlier one. It matches both.

@@ -32,9 +32,11 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 
 // Renew makes key expire after ttl from now, and keeps its value and content type. The key gets a new ETag. It ignores
 // the option [TTL]. It returns [ErrNotFound] if the key is missing, and otherwise the errors of [Client.Put].
+// Without a condition, it moves to another of the client's addresses like a read.
 func (c *Client) Renew(ctx context.Context, key string, ttl time.Duration, opts ...Option) (*PutResult, error) {
 	r := keyRequest(http.MethodPatch, key, append(slices.Clip(opts), TTL(ttl)))
 	r.write = true
+	r.renewal = true
 	res, err := c.sendWrite(ctx, r)
 	if err != nil {
 		return nil, fmt.Errorf("renew %q: %w", key, err)

@@ -79,6 +79,9 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 		if err == nil && !step.Complete && (step.Cursor == "" || step.Cursor == q.Get("cursor")) {
 			err = errors.New("the node returned an incomplete result without a new cursor")
 		}
+		if err != nil && count > 0 && !dryRun { // A node's "nothing was changed" is only about the last request.
+			return count, fmt.Errorf("delete keys: earlier requests deleted %d, and the next one failed: %w", count, err)
+		}
 		if err != nil {
 			return count, fmt.Errorf("delete keys: %w", err)
 		}

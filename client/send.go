@@ -37,6 +37,8 @@ type request struct {
 	// conditional is true if the result depends on the key's current value, so that a retry could see the effect
 	// of an earlier attempt.
 	conditional bool
+	// renewal is true if the request only sets a key's expiry.
+	renewal bool
 	// stream is true if the response is consumed as it arrives, without a timeout.
 	stream bool
 	// anonymous omits the token.
@@ -45,6 +47,8 @@ type request struct {
 	oneNode bool
 	// failover applies to the current attempt.
 	failover failover
+	// wasUnclear is true if an earlier attempt may have been applied.
+	wasUnclear bool
 
 	key     string            // the only key that the request is about, or ""
 	first   *endpoint         // where the first attempt goes; nil for the next in turn
@@ -58,6 +62,7 @@ type failure struct {
 	unclear  bool          // The request may have been applied.
 	rejected bool          // The error is from a response's status.
 	after    time.Duration // The delay from the Retry-After header.
+	repeatAt time.Time     // No node may get the next attempt before this time.
 }
 
 // send sends r, retrying on other nodes while that is safe. It passes a response with status 2xx or 304 to use,
@@ -80,7 +85,11 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 	}
 	r.failover.nodes = nodes
 	var failed failures
+	var repeatAt time.Time
 	for attempt := range c.tries {
+		if time.Now().Before(repeatAt) && !sleep.BeforeRetry(ctx, time.Until(repeatAt)) {
+			break
+		}
 		n, wait := c.pick(nodes, start, attempt, time.Now())
 		if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 			break
@@ -90,6 +99,9 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		if last == nil {
 			return nil
 		}
+		if r.renewal && errors.Is(last.err, ErrNotFound) {
+			return last.err // The key is gone, whatever an earlier attempt has done.
+		}
 		failed.add(last)
 		if !last.again || ctx.Err() != nil {
 			break
@@ -98,23 +110,14 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		if !c.repeatable(r, last) {
 			break
 		}
+		r.wasUnclear = r.wasUnclear || last.unclear
+		repeatAt = last.repeatAt
 	}
 	return failed.err(ctx, r.write)
 }
 
 // mayMove reports whether enough attempts remain to try another node, and to come back if that one fails.
 func (c *Client) mayMove(attempt int) bool { return attempt+2 < c.tries }
-
-// repeatable reports whether it is safe to retry r after the failure f.
-func (c *Client) repeatable(r *request, f *failure) bool {
-	switch {
-	case r.upload != nil && !r.upload.withdraw():
-		return false
-	case !r.write || !f.unclear:
-		return true
-	}
-	return c.repeatWrites && !r.conditional && !r.stream
-}
 
 // try makes one attempt to send r to n. It returns nil on success.
 func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) (failed *failure) {
@@ -124,7 +127,8 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	whole := ctx
 	ctx, cancel := c.attemptContext(ctx, r)
 	defer cancel()
-	dog := &watchdog{prober: c.prober, node: n, plan: r.failover, write: r.write, cancel: cancel}
+	brief := c.isBrief(r)
+	dog := &watchdog{prober: c.prober, node: n, plan: r.failover, write: r.write, brief: brief, cancel: cancel}
 	if r.write || c.mayQueue {
 		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
@@ -160,12 +164,19 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if c.token != "" && !r.anonymous {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	if end, ok := ctx.Deadline(); ok && r.write && !r.stream {
-		// Keep the node from starting the write after this attempt has timed out, and leave 10% of the time for
-		// the response.
-		left := time.Until(end) * 9 / 10
-		req.Header.Set(headerTimeout, max(left, time.Millisecond).Round(time.Millisecond).String())
+	var limit time.Duration
+	if r.write && !r.stream {
+		limit = nodeLimit(ctx, brief)
 	}
+	if limit > 0 {
+		req.Header.Set(headerTimeout, limit.String())
+	}
+	defer func() {
+		mayApplyLate := failed != nil && failed.unclear
+		if mayApplyLate && brief && r.renewal {
+			failed.repeatAt = dog.delivery.sentAt().Add(limit * 10 / 9) // The rest is for the way to the node.
+		}
+	}()
 	dog.start(ctx)
 	defer dog.stop()
 	resp, err := sender.Do(req)
@@ -189,8 +200,11 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
 		f := responseFailure(resp)
-		if !r.write && resp.StatusCode == http.StatusBadGateway { // The node behind a proxy is down.
-			f.again = true
+		switch resp.StatusCode {
+		case http.StatusBadGateway: // The node behind a proxy is down.
+			f.again = !r.write || (brief && r.renewal)
+		case http.StatusGatewayTimeout:
+			f.again = brief
 		}
 		return f
 	}

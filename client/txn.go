@@ -162,14 +162,21 @@ func (c *Client) Txn(ctx context.Context, t Txn) (*TxnResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("transaction: encode: %w", err)
 	}
-	writes := func(op TxnOp) bool { return op.Op != "get" && op.Op != "list" }
+	writes := func(op TxnOp) bool { return isWriteOp(op.Op) }
 	return c.txn(ctx, doc, slices.ContainsFunc(t.Then, writes) || slices.ContainsFunc(t.Else, writes))
 }
 
-// TxnJSON runs a transaction that is already encoded as JSON, which the node validates. It is always treated as a
-// write. See [Client.Txn].
+func isWriteOp(name string) bool { return name != "get" && name != "list" }
+
+// TxnJSON runs a transaction that is already encoded as JSON, which the node validates. See [Client.Txn].
 func (c *Client) TxnJSON(ctx context.Context, doc []byte) (*TxnResult, error) {
-	return c.txn(ctx, doc, true)
+	type step struct{ Op string }
+	var t struct{ Then, Else []step }
+	if json.Unmarshal(doc, &t) != nil {
+		return c.txn(ctx, doc, true)
+	}
+	writes := func(s step) bool { return isWriteOp(s.Op) }
+	return c.txn(ctx, doc, slices.ContainsFunc(t.Then, writes) || slices.ContainsFunc(t.Else, writes))
 }
 
 func (c *Client) txn(ctx context.Context, doc []byte, write bool) (*TxnResult, error) {

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -22,6 +23,21 @@ func TestTxnIsNotRetriedAfterAnUnknownOutcome(t *testing.T) {
 		_, err := c.Txn(t.Context(), client.Txn{Then: []client.TxnOp{client.TxnGet("k")}, Else: []client.TxnOp{client.TxnPut("k", nil)}})
 		if !errors.Is(err, client.ErrUnclear) || requests.Load() != 1 {
 			t.Errorf("%s: %v after %d requests", name, err, requests.Load())
+		}
+	}
+}
+
+func TestEncodedTxnIsRetriedOnlyIfItJustReads(t *testing.T) {
+	t.Parallel()
+	succeed := func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"succeeded":true,"results":[]}`) }
+	for doc, want := range map[string]error{
+		`{"then":[{"op":"get","key":"a"}],"else":[{"op":"list","prefix":"a"}]}`: nil,
+		`{"then":[{"op":"get","key":"a"}],"else":[{"op":"delete","key":"a"}]}`:  client.ErrUnclear,
+		`{"then":[{"op":"get","key":"a"}]`:                                      client.ErrUnclear,
+	} {
+		c := newClient(t, client.Options{}, inTurn(t, hangUp, succeed))
+		if _, err := c.TxnJSON(t.Context(), []byte(doc)); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", doc, err, want)
 		}
 	}
 }

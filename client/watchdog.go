@@ -6,7 +6,7 @@ package client
 //     at once, so a healthy node with a slow request is avoided for only one round trip.
 //  2. The attempt is abandoned only if the node ignores that probe while another node answers one promptly.
 //     So an attempt keeps its whole time limit if the client's link is slow, or if all nodes are silent.
-//  3. A write that may have been sent waits for its time limit, because it cannot be repeated.
+//  3. A write that may have been sent waits for its time limit, unless its attempt is brief (see repeat.go).
 //  4. A probe that waits for a connection of a full pool has not been ignored. Only attempts that have no connection
 //     either are then abandoned, and streams that have missed their heartbeats.
 
@@ -28,6 +28,15 @@ const (
 	maxPatience = 500 * time.Millisecond
 )
 
+// patienceOf returns the patience of an attempt that begins now under ctx.
+func patienceOf(ctx context.Context) time.Duration {
+	patience := timelimit.Of(maxPatience)
+	if end, ok := ctx.Deadline(); ok {
+		return max(minPatience, min(patience, time.Until(end)/4))
+	}
+	return patience
+}
+
 var errAbandoned = fmt.Errorf("%w: the node does not answer", ErrTimeout)
 
 // failover says what an attempt may do about a silent node. With the zero value, it only waits.
@@ -45,6 +54,7 @@ type watchdog struct {
 	node     *endpoint
 	plan     failover
 	write    bool
+	brief    bool     // The write moves like a read.
 	delivery delivery // traced for a read only if the pool may be full
 	cancel   context.CancelFunc
 	patience time.Duration
@@ -75,10 +85,7 @@ func (w *watchdog) start(ctx context.Context) {
 	defer w.mu.Unlock()
 	w.state = awaitingResponse
 	w.progressed = time.Now()
-	w.patience = timelimit.Of(maxPatience)
-	if end, ok := ctx.Deadline(); ok {
-		w.patience = max(minPatience, min(w.patience, end.Sub(w.progressed)/4))
-	}
+	w.patience = patienceOf(ctx)
 	w.timer = time.AfterFunc(w.patience, w.check)
 }
 
@@ -144,7 +151,7 @@ func (w *watchdog) release(silence time.Duration) bool {
 		return true
 	}
 	streamIsOverdue := w.plan.streamSilence > 0 && silence >= w.plan.streamSilence
-	if w.write { // An import has no heartbeats.
+	if w.write && !w.brief { // An import has no heartbeats.
 		return streamIsOverdue && w.probeIsIgnored()
 	}
 	if streamIsOverdue {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,7 +31,11 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 			r.ValueB64 = detached(r.ValueB64)
 			if reply.Err != nil {
 				s.Sizes.Note("embedded", reply.Err)
-				r.Error = clientError(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0).Error()
+				failed := clientError(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0)
+				r.Error = failed.Error()
+				if errors.Is(failed, client.ErrUnclear) {
+					r.Until = s.Deadline().Add(kv.MaxAhead)
+				}
 			}
 			results = append(results, r)
 		})
