@@ -6,8 +6,8 @@ package client
 //  2. Such a write of one key makes brief attempts for as long as it can move to another node. A brief attempt
 //     gives its node less time than the watchdog needs to abandon it. The last attempts have the whole time limit,
 //     so the write also succeeds in a slow cluster.
-//  3. By default, only a brief attempt of a renewal is repeated, and only once it has expired. A node that resumes after a
-//     pause would otherwise set the old expiry, and delete a key that has since been renewed or replaced.
+//  3. By default, a renewal is repeated only after a brief attempt, and only once that has expired. A node that resumes
+//     after a pause would otherwise set the old expiry, and delete a key that has since been renewed or replaced.
 
 import (
 	"context"

@@ -106,6 +106,9 @@ func TestRenewalSucceedsInASlowCluster(t *testing.T) {
 	t.Parallel()
 	const needed = 8 * time.Second
 	rt := func(r *http.Request) (*http.Response, error) {
+		if r.URL.Host == "f" {
+			return hang(r)
+		}
 		if r.Method != http.MethodPatch {
 			return answer(r, http.StatusOK), nil
 		}
@@ -116,10 +119,11 @@ func TestRenewalSucceedsInASlowCluster(t *testing.T) {
 		}
 		return answer(r, http.StatusNoContent), nil
 	}
-	for _, hosts := range []string{"a", "abc"} {
-		inBubble(t, client.Options{}, hosts, rt, func(t *testing.T, c *client.Client, _ *journal) {
-			if err := renew(t.Context(), c); err != nil {
-				t.Errorf("with the nodes %s: %v", hosts, err)
+	for _, hosts := range []string{"a", "abc", "fa", "af"} { // Node f is frozen.
+		inBubble(t, client.Options{}, hosts, rt, func(t *testing.T, c *client.Client, j *journal) {
+			err := renew(t.Context(), c)
+			if took := time.Since(j.began); err != nil || took > needed+3*time.Second {
+				t.Errorf("with the nodes %s: got %v after %v", hosts, err, took)
 			}
 		})
 	}

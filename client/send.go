@@ -61,6 +61,7 @@ type failure struct {
 	again    bool          // A retry may succeed. Client.repeatable decides whether it is safe.
 	unclear  bool          // The request may have been applied.
 	rejected bool          // The error is from a response's status.
+	tooBrief bool          // The node has answered that a brief attempt ran out of time, which is no reason to avoid it.
 	after    time.Duration // The delay from the Retry-After header.
 	repeatAt time.Time     // No node may get the next attempt before this time.
 }
@@ -106,7 +107,9 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		if !last.again || ctx.Err() != nil {
 			break
 		}
-		n.recordFailure(time.Now(), last)
+		if !last.tooBrief {
+			n.recordFailure(time.Now(), last)
+		}
 		if !c.repeatable(r, last) {
 			break
 		}
@@ -205,6 +208,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 			f.again = !r.write || (brief && r.renewal)
 		case http.StatusGatewayTimeout:
 			f.again = brief
+			f.tooBrief = brief && f.detail() == nodeResponse
 		}
 		return f
 	}
