@@ -38,7 +38,7 @@ type Options struct {
 	Tries int
 	// RepeatWrites also retries a Batch, or an unconditional Put or Delete, whose outcome is
 	// unknown. It is off by default because the retry could overwrite another client's newer
-	// write. A Put of up to 64 KiB and a Delete then also leave a silent node as [Client.Renew] does.
+	// write.
 	RepeatWrites bool
 	// RouteToOwner sends each request on a single key straight to the key's owner, which saves a hop.
 	// The client learns the ring in the background and follows its changes. It falls back to any node

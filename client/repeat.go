@@ -3,9 +3,9 @@ package client
 // A write that may have been applied is repeated by these rules:
 //
 //  1. An unconditional renewal may be repeated. So may other unconditional writes, with Options.RepeatWrites.
-//  2. Such a write of one key makes brief attempts for as long as it can move to another node. A brief attempt
-//     gives its node less time than the watchdog needs to abandon it. The last attempts have the whole time limit,
-//     so the write also succeeds in a slow cluster.
+//  2. Such a renewal makes brief attempts for as long as it can move to another node. A brief attempt gives its
+//     node less time than the watchdog needs to abandon it. The last attempts have the whole time limit,
+//     so the renewal also succeeds in a slow cluster.
 //  3. By default, a renewal is repeated only after a brief attempt, and only once that has expired. A node that resumes
 //     after a pause would otherwise set the old expiry, and delete a key that has since been renewed or replaced.
 
@@ -13,9 +13,6 @@ import (
 	"context"
 	"time"
 )
-
-// maxBriefBody is the largest body for a brief attempt. A larger one may need the whole time limit.
-const maxBriefBody = 64 << 10
 
 // repeatable reports whether it is safe to retry r after the failure f, from the time f.repeatAt.
 func (c *Client) repeatable(r *request, f *failure) bool {
@@ -32,9 +29,7 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 
 // isBrief reports whether the current attempt of r is brief.
 func (c *Client) isBrief(r *request) bool {
-	isSafe := !r.conditional && (r.renewal || c.repeatWrites)
-	isSmallWrite := r.write && r.key != "" && len(r.body) <= maxBriefBody
-	return isSafe && isSmallWrite && r.failover.movable && len(r.failover.nodes) > 1
+	return r.renewal && !r.conditional && r.failover.movable && len(r.failover.nodes) > 1
 }
 
 // nodeLimit returns how long a node has to start the write of the attempt that runs under ctx, or 0 for the node's own

@@ -15,13 +15,11 @@ func renew(ctx context.Context, c *client.Client, opts ...client.Option) error {
 	return err
 }
 
-func TestOnlyRepeatableWritesLeaveAFrozenNode(t *testing.T) {
+func TestOnlyUnconditionalRenewalsLeaveAFrozenNode(t *testing.T) {
 	t.Parallel()
-	put := func(size int) func(context.Context, *client.Client, ...client.Option) error {
-		return func(ctx context.Context, c *client.Client, opts ...client.Option) error {
-			_, err := c.Put(ctx, "k", make([]byte, size), opts...)
-			return err
-		}
+	put := func(ctx context.Context, c *client.Client, opts ...client.Option) error {
+		_, err := c.Put(ctx, "k", nil, opts...)
+		return err
 	}
 	add := func(ctx context.Context, c *client.Client, opts ...client.Option) error {
 		_, err := c.Add(ctx, "k", 1, opts...)
@@ -35,14 +33,12 @@ func TestOnlyRepeatableWritesLeaveAFrozenNode(t *testing.T) {
 		opts   []client.Option
 		want   error
 	}{
-		"renewal":                  {client.Options{}, renew, nil, nil},
-		"conditional renewal":      {repeating, renew, ifExists, client.ErrUnclear},
-		"renewal without retries":  {client.Options{Tries: 1}, renew, nil, client.ErrUnclear},
-		"put":                      {client.Options{}, put(1), nil, client.ErrUnclear},
-		"repeated put":             {repeating, put(1), nil, nil},
-		"repeated conditional put": {repeating, put(1), ifExists, client.ErrUnclear},
-		"repeated large put":       {repeating, put(1 << 20), nil, client.ErrUnclear},
-		"add":                      {repeating, add, nil, client.ErrUnclear},
+		"renewal":                 {client.Options{}, renew, nil, nil},
+		"conditional renewal":     {repeating, renew, ifExists, client.ErrUnclear},
+		"renewal without retries": {client.Options{Tries: 1}, renew, nil, client.ErrUnclear},
+		"put":                     {client.Options{}, put, nil, client.ErrUnclear},
+		"conditional put":         {repeating, put, ifExists, client.ErrUnclear},
+		"add":                     {repeating, add, nil, client.ErrUnclear},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onNetwork(t, func(t *testing.T, n *network) {

@@ -176,7 +176,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	}
 	defer func() {
 		mayApplyLate := failed != nil && failed.unclear
-		if mayApplyLate && brief && r.renewal {
+		if mayApplyLate && brief {
 			failed.repeatAt = dog.delivery.sentAt().Add(limit * 10 / 9) // The rest is for the way to the node.
 		}
 	}()
@@ -205,7 +205,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		f := responseFailure(resp)
 		switch resp.StatusCode {
 		case http.StatusBadGateway: // The node behind a proxy is down.
-			f.again = !r.write || (brief && r.renewal)
+			f.again = !r.write || brief
 		case http.StatusGatewayTimeout:
 			f.again = brief
 			f.tooBrief = brief && f.detail() == nodeResponse
