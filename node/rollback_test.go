@@ -116,13 +116,13 @@ func TestOnlyARealRecoveryIsAnnounced(t *testing.T) {
 
 func TestRecoveryRecordsOfNewerFormatAreRejected(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"quarantine", "seeds", "recovered"} {
+	for name, record := range map[string]string{"quarantine": `{"format":2}`, "seeds": `{"format":3}`, "recovered": `{"format":2}`} {
 		c := newCluster(t, 1)
 		n := c.node("n1")
 		c.put(n, "k", "v")
 		c.kill("n1")
 		c.noError(n.Handoff(ErrSetBack)(t.Context(), n.store))
-		c.noError(n.store.(kv.Metadata).SaveMeta(t.Context(), name, []byte(`{"format":2}`)))
+		c.noError(n.store.(kv.Metadata).SaveMeta(t.Context(), name, []byte(record)))
 		cfg := n.cfg
 		cfg.Quarantine = true
 		if _, err := New(t.Context(), cfg, n.store, &spot{c: c}, hclog.NewNullLogger()); !errors.Is(err, feature.ErrTooNew) {

@@ -88,18 +88,20 @@ func TestEventSourceIsToldToRetry(t *testing.T) {
 		}
 		return nil
 	})
+	ready := run(t, Config{})
 	for _, c := range []struct {
+		to                    *Server
 		query, accept, lastID string
 		status                int
 		start                 string
 	}{
-		{"", "text/event-stream", "mjk0x2a1", 200, "retry: 1000\nevent: error\nid: mjk0x2a1\ndata: {"},
-		{"", "text/event-stream", "", 200, "retry: 1000\nevent: error\ndata: {"},
-		{"", "", "mjk0x2a1", 503, "{"},
-		{"", "*/*", "", 503, "{"},
-		{"?prefx=a", "text/event-stream", "", 400, "{"},
+		{s, "", "text/event-stream", "mjk0x2a1", 200, "retry: 1000\nevent: error\nid: mjk0x2a1\ndata: {"},
+		{s, "", "text/event-stream", "", 200, "retry: 1000\nevent: error\ndata: {"},
+		{s, "", "", "mjk0x2a1", 503, "{"},
+		{s, "", "*/*", "", 503, "{"},
+		{ready, "?prefx=a", "text/event-stream", "", 400, "{"},
 	} {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.HTTPAddr()+"/v1/watch"+c.query, nil)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.to.HTTPAddr()+"/v1/watch"+c.query, nil)
 		req.Header.Set("Accept", c.accept)
 		req.Header.Set("Last-Event-ID", c.lastID)
 		resp, err := http.DefaultClient.Do(req)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -99,26 +100,28 @@ func TestNodesThatCreateAClusterLoadAllTheirFiles(t *testing.T) {
 }
 
 // interruptedKeys is the number of keys in the file of interruptLoad.
-const interruptedKeys = 200_000
+const interruptedKeys = 101
 
-// interruptLoad starts a node with a large file, and stops it once it has stored a part. It returns the path of the file,
-// which is not left in the node's flags.
+// loadProgress matches the refusal of a node that has stored some of its file.
+var loadProgress = regexp.MustCompile(`initial data \([1-9][0-9]?%\)`)
+
+// interruptLoad starts a node with a long file, and stops it once it has stored a part. Only the last line has the last
+// key. It returns the path of the file, which is not left in the node's flags.
 func (n *node) interruptLoad(t *testing.T, signal syscall.Signal) string {
 	t.Helper()
-	var content strings.Builder
-	for i := range interruptedKeys {
-		fmt.Fprintf(&content, "key-%d file\n", i)
+	var lines strings.Builder
+	for i := range interruptedKeys - 1 {
+		fmt.Fprintf(&lines, "key-%d file\n", i)
 	}
 	flags := slices.Clone(n.args)
 	file := n.giveInitialData(t)
-	writeInitialData(t, file, content.String())
+	writeInitialData(t, file, strings.Repeat(lines.String(), 20_000)+"last file\n")
 	n.start()
-	await(t, 3*time.Minute, func() error {
-		state, err := n.status()
-		if err == nil && (len(state.Members) != 1 || state.Members[0].Keys == 0) {
-			err = fmt.Errorf("the members are %+v", state.Members)
+	awaitEvery(t, 10*time.Millisecond, 3*time.Minute, func() error {
+		if r := send(http.MethodGet, n.key("last"), ""); !loadProgress.MatchString(r.body) {
+			return fmt.Errorf("got %+v", r)
 		}
-		return err
+		return nil
 	})
 	n.signal(signal)
 	_ = n.ended(t) // SIGKILL is an error.

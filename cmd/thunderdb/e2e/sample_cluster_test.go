@@ -306,17 +306,45 @@ func writeUnfinishedFirstLoad(s *sample) {
 	}
 }
 
-// Only the claim that the release has saved lets the third node load its file.
-func TestFinishesTheFirstLoadOfEachRelease(t *testing.T) {
+func TestClusterOfEachReleaseKeepsServingWithAnUnfinishedFirstLoad(t *testing.T) {
 	t.Parallel()
 	forEachSample(t, func(s *sample) {
+		const want = "kept=first changed=client deleted= added="
 		nodes := s.nodes(3, "")
 		nodes[0].args = append(nodes[0].args, "--data", s.path(initialDataFile))
-		writeInitialData(s.t, nodes[2].giveInitialData(s.t), "changed third\ndeleted third\nadded third\n")
 		s.startAll(nodes)
-		nodes[2].awaitLogged("data: loaded")
-		awaitPairs(s.t, nodes[1], "kept=first changed=client deleted= added=third")
+		awaitPairs(s.t, nodes[1], want)
+
+		file := nodes[2].giveInitialData(s.t)
+		writeInitialData(s.t, file, "changed third\ndeleted third\nadded third\n")
+		nodes[2].restartAs(binary)
+		awaitStatusText(s.t, nodes[2], "thunderdb import "+file, true)
+		awaitPairs(s.t, nodes[2], want)
 	}, "loading")
+}
+
+// writeClosedCluster leaves a single node that was killed during its load.
+func writeClosedCluster(s *sample) {
+	n := s.nodes(1, "")[0]
+	n.program = s.release.program(s.t)
+	n.interruptLoad(s.t, syscall.SIGKILL)
+}
+
+func TestInterruptedLoadOfEachReleaseKeepsItsClusterClosed(t *testing.T) {
+	t.Parallel()
+	forEachSample(t, func(s *sample) {
+		n := s.nodes(1, "")[0]
+		n.start()
+		awaitStatusText(s.t, n, "start n1 with the same --data", true)
+		expect(s.t, 503, http.MethodGet, n.key("key-0"), "")
+
+		writeInitialData(s.t, n.giveInitialData(s.t), "edited file\n")
+		n.restartAs(binary)
+		n.succeed("status", "--wait")
+		if got := n.succeed("keys"); got != "edited\n" {
+			s.t.Errorf("the keys are %.100q", got)
+		}
+	}, "closed")
 }
 
 // After a purge, only the marks that a release has saved show that a key in an old snapshot was deleted.

@@ -45,11 +45,12 @@ func sampleKinds() []sampleKind {
 		{name: "held-1", first: "0.13.0", last: "0.13.0", write: func(s *sample) { writeHeldCluster(s, "0.3.0", 1) }},
 		{name: "held-2", first: "0.13.0", last: "0.13.0", write: func(s *sample) { writeHeldCluster(s, "0.5.0", 2) }},
 		{name: "migrated", first: "0.14.0", write: writeMigratedCluster},
-		{name: "loading", first: "0.14.0", write: writeUnfinishedFirstLoad},
+		{name: "loading", first: "0.14.0", last: "0.15.0", write: writeUnfinishedFirstLoad},
 		{name: "default-dir", first: "0.14.0", write: writeDefaultDirectory},
 		{name: "damaged-backup", first: "0.14.0", write: writeDamagedBackup},
 		{name: "waiting-claims", first: "0.15.0", write: writeWaitingClaims},
 		{name: "held-3", first: "0.15.0", write: func(s *sample) { writeHeldCluster(s, "0.14.0", 3) }},
+		{name: "closed", first: "0.16.0", write: writeClosedCluster},
 	}
 }
 
