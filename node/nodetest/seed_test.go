@@ -92,7 +92,10 @@ func (c *seededCluster) assemble(ctx context.Context, l *life, cfg node.Config) 
 	return c.newBareNode(datafile.WithTracker(ctx, tracker), l, cfg)
 }
 
-func (c *seededCluster) extend(l *life, _ *node.Config) layer {
+func (c *seededCluster) extend(l *life, cfg *node.Config) layer {
+	if !cfg.Ring.Founder {
+		cfg.Ring.FoundingWait = 0 // The node would otherwise exit while it meets no member, and only a server restarts it.
+	}
 	file := c.fileOf(l.name)
 	if file == "" {
 		return nil
