@@ -64,6 +64,9 @@ type BulkLine struct {
 	Done     bool      `json:"done,omitempty"`
 	// TooLarge is set if the record was rejected for exceeding the node's value limit.
 	TooLarge bool `json:"too_large,omitempty"`
+	// SkippedHeader is set in the totals if the first row of a table was skipped although it lacks the selected names.
+	// It describes that row for a user.
+	SkippedHeader string `json:"skipped_header,omitempty"`
 }
 
 // BatchOp is one operation of [Client.Batch]. Create it with [GetOp], [PutOp] or [DeleteOp].

@@ -59,11 +59,11 @@ func (c *Client) Import(
 	isTable := format.is(CSV)
 	if rows := selectRecords(format, input, settings.CSVLayout, proxied); rows != nil {
 		rows.Reject = progress.reject
+		rows.ReportHeader = progress.noteHeader
 		format = NDJSON
 		input = rows
 	}
-	undoubted := ingest.UntilDoubt(input)
-	up := newUpload(undoubted)
+	up := newUpload(input)
 	// The transport waits for a pending Read of the body even after ctx is done, and input may be a terminal that
 	// blocks forever.
 	stop := context.AfterFunc(ctx, up.abandon)
@@ -96,13 +96,17 @@ func (c *Client) Import(
 		}
 		err = c.sendBulk(ctx, r, progress, 0)
 	}
-	if readErr := up.readError(); readErr != nil {
+	var doubt error
+	readErr := up.readError()
+	if ingest.IsDoubt(readErr) {
+		doubt = readErr
+	}
+	if readErr != nil && doubt == nil {
 		err = fmt.Errorf("read input: %w", readErr)
 	} else if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	totals := progress.finish()
-	doubt := undoubted.Doubt()
 	if isTable && doubt != nil { // Other input may be a reader of the command, which has its own terms.
 		doubt = fmt.Errorf("%w: %w", ErrBadRequest, cmp.Or(ingest.Reword(doubt, layoutField), doubt))
 	}

@@ -12,7 +12,8 @@ import (
 // CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the first 20 rows.
 //
 // The first row is a header if it names the selected columns, by default "key" and "value", and titles above it are
-// skipped. It is data if its key is a number or a UUID, or has a prefix up to ":" or "/" that the next key shares.
+// skipped. It is also a header if it has no digit, ":" or "/", while every key below it has one; the totals then name it
+// in SkippedHeader. It is data if its key and the next are both numbers, both UUIDs, or share a prefix up to ":" or "/".
 // Otherwise set Header or NoHeader.
 //
 // If a table can be read in two ways, or a column or a row would be lost, the import fails until a field of the layout
@@ -22,10 +23,10 @@ type CSVLayout struct {
 	NoHeader    bool   // every row is data
 	HeaderLine  int    // line number of the header, from 1; earlier lines are skipped
 	KeyColumn   string // a case-insensitive name, which implies Header, or a number from 1
-	ValueColumn string // like KeyColumn
+	ValueColumn string // like KeyColumn; with only KeyColumn, a row of three or more named columns is stored whole, as JSON
 	Delimiter   byte   // an ASCII character, such as ';' or '\t'
 	TrimSpaces  bool   // spaces around a field are not part of it
-	KeepSpaces  bool   // spaces before a field are data, unless the header has one after each delimiter
+	KeepSpaces  bool   // spaces are data even if every row has one after each delimiter, unless the header has too
 	LastWins    bool   // a row may replace an earlier one that has the same key
 }
 

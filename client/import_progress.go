@@ -43,6 +43,13 @@ func (p *importProgress) reject(line int64, err error) {
 	p.relay(BulkLine{Line: line, Error: err.Error()})
 }
 
+// noteHeader names a skipped row in the totals.
+func (p *importProgress) noteHeader(header string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.settled.SkippedHeader = header
+}
+
 // finish stops reporting and returns the totals.
 func (p *importProgress) finish() BulkLine {
 	p.mu.Lock()

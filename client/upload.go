@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // upload is the input of a bulk load. It consumes nothing until its first Read, so a request that fails before then can
@@ -71,6 +73,10 @@ func (u *upload) copy() {
 		}
 		if err != io.EOF {
 			u.failed.Store(&err)
+		}
+		if ingest.IsDoubt(err) { // The import finishes the earlier records, so that its totals are exact.
+			_ = u.pw.Close() // never fails
+			return
 		}
 		_ = u.pw.CloseWithError(err) // never fails
 		return

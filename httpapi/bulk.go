@@ -67,7 +67,8 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	parser, err := records.NewParser(s.service, in, records.Options{
 		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), TryReserve: spare.take,
 		Layout: layout, DB: db, OnlyDB: r.URL.Query().Has("db"), ID: id, DryRun: answer.dry,
-		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
+		ReportHeader: func(header string) { answer.skippedHeader = header },
+		CheckKind:    !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
 	if err != nil {
 		return err

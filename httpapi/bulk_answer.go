@@ -30,6 +30,8 @@ type bulkAnswer struct {
 	sizes   *service.Sizes
 	counted client.BulkLine // the counts already added to the metrics
 	dry     bool            // a dry run, which does not change the metrics
+
+	skippedHeader string // only the goroutine that reads the records uses it
 }
 
 // bulkError is the response line for a record that was not stored.
@@ -88,6 +90,7 @@ func (a *bulkAnswer) end(line int64, err error) error {
 		return a.out.end(encodeLine(bulkError{Line: line, Error: "import aborted: " + shorten.Error(err)}))
 	}
 	totals.Done = true
+	totals.SkippedHeader = a.skippedHeader
 	return a.out.end(encodeLine(totals))
 }
 

@@ -321,11 +321,11 @@ paths:
           schema: {enum: [beside, instead]}
         - name: header
           in: query
-          description: Whether the first row of CSV is a header. Required unless that row names the columns key and value, or its key is a number, a UUID, or has a prefix up to a colon or slash that the next key shares
+          description: Whether the first row of CSV is a header. Required unless that row names the columns key and value, or the first keys show what it is (see docs/reference/formats.md)
           schema: {type: boolean}
         - name: trim_spaces
           in: query
-          description: Whether to ignore spaces around the fields of CSV. Required if a field starts with a space, unless the header has one after each delimiter
+          description: Whether to ignore spaces around the fields of CSV. By default they are data, unless the first rows have one after each delimiter
           schema: {type: boolean}
         - name: last_wins
           in: query
@@ -337,7 +337,7 @@ paths:
           schema: {type: string}
         - name: verbatim
           in: query
-          description: Import text or CSV even if it looks like another kind of file, such as YAML, which otherwise gets 415. Also accept text with ambiguous tabs, which otherwise gets 400
+          description: Import text or CSV even if it looks like another kind of file, such as YAML or a table with tabs, which otherwise gets 415. Also accept text with ambiguous tabs, which otherwise gets 400
           schema: {type: boolean}
         - name: versions
           in: query
@@ -1051,6 +1051,7 @@ components:
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
         too_large: {const: true, description: The record exceeds the node's value limit}
         done: {const: true, description: These are the totals}
+        skipped_header: {type: string, description: "In the totals, the first row of CSV if it was skipped although it does not name the columns key and value"}
     BatchOp:
       type: object
       required: [op]

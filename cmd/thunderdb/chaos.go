@@ -46,10 +46,12 @@ List all nodes in --addr so that one always answers. The same --seed gives the s
 sequence of faults.
 
 The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was inconclusive.`,
-		Example: `  thunderdb chaos --addr 127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082 --compose \
-      --yes-this-is-a-test-cluster
-  thunderdb chaos --kill 'ssh {} pkill -9 thunderdb' --start 'ssh {} systemctl start thunderdb' ...
-  thunderdb chaos --duration 0 --yes-this-is-a-test-cluster    # until Ctrl-C; you inject faults`,
+		Example: `  thunderdb chaos --addr 127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082 \
+      --compose --yes-this-is-a-test-cluster
+  thunderdb chaos --kill 'ssh {} pkill -9 thunderdb' \
+      --start 'ssh {} systemctl start thunderdb' ...
+  # until Ctrl-C; you inject faults
+  thunderdb chaos --duration 0 --yes-this-is-a-test-cluster`,
 		Args: cobra.NoArgs,
 	}
 	asJSON := addOutput(cmd)

@@ -11,13 +11,21 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// addHelp customizes the help and usage errors of root and all subcommands. The help is wrapped to maxColumns,
+const (
+	// helpColumns is the width of the help, which is that of a standard terminal.
+	helpColumns = 80
+	// flagColumns is where the description of a flag starts. A longer flag gets a line of its own.
+	flagColumns = 28
+)
+
+// addHelp customizes the help and usage errors of root and all subcommands. The help is wrapped to helpColumns,
 // and names each flag's environment variable.
 func addHelp(root *cobra.Command) {
 	root.SetUsageFunc(printUsage)
 	root.SetFlagErrorFunc(flagUsageError)
 	root.SetHelpCommand(newHelpCommand())
 	eachCommand(root, func(cmd *cobra.Command) {
+		cmd.Long = reflow(cmd.Long)
 		eachFlag(cmd, func(f *pflag.Flag) { f.Usage += " [$" + envName(f) + "]" })
 		if checkArgs := cmd.Args; checkArgs != nil {
 			cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -28,6 +36,18 @@ func addHelp(root *cobra.Command) {
 			}
 		}
 	})
+}
+
+// reflow wraps the paragraphs of a text that are wider than helpColumns. It leaves those with indented lines alone.
+func reflow(text string) string {
+	paragraphs := strings.Split(text, "\n\n")
+	for i, paragraph := range paragraphs {
+		isWide := slices.ContainsFunc(strings.Split(paragraph, "\n"), func(line string) bool { return len(line) > helpColumns })
+		if isWide && !strings.Contains("\n"+paragraph, "\n ") {
+			paragraphs[i] = wrap(strings.ReplaceAll(paragraph, "\n", " "), helpColumns)
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
 }
 
 // wrongArgs returns the error for a command that got too many or too few arguments.
@@ -80,9 +100,27 @@ func usageOf(title string, flags *pflag.FlagSet) string {
 	if !flags.HasAvailableFlags() {
 		return ""
 	}
-	const always = "[=true|false]" // This suffix of boolean flags only clutters the help.
-	text := flags.FlagUsagesWrapped(maxColumns)
-	return "\n" + title + "\n" + strings.ReplaceAll(text, always, strings.Repeat(" ", len(always)))
+	text := "\n" + title + "\n"
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			text += flagUsage(f)
+		}
+	})
+	return text
+}
+
+// flagUsage returns the lines of help for a flag. Unlike in pflag's layout, a long flag does not narrow the others.
+func flagUsage(f *pflag.Flag) string {
+	alone := pflag.NewFlagSet("", pflag.ContinueOnError)
+	alone.AddFlag(f)
+	name, description, _ := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "   ")
+	name = "  " + strings.TrimSuffix(name, "[=true|false]") // This suffix of boolean flags only clutters the help.
+	indent := "\n" + strings.Repeat(" ", flagColumns)
+	if len(name)+2 > flagColumns {
+		name += indent
+	}
+	description = wrap(strings.TrimSpace(description), helpColumns-flagColumns)
+	return fmt.Sprintf("%-*s%s\n", flagColumns, name, strings.ReplaceAll(description, "\n", indent))
 }
 
 // eachCommand calls visit for cmd and all commands under it.

@@ -24,11 +24,14 @@ func TestHelpFits(t *testing.T) {
 			return // the text is cobra's
 		}
 		for line := range strings.Lines(cmd.Long + "\n" + cmd.UsageString()) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > maxColumns {
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > 80 {
 				t.Errorf("%s: too wide: %s", cmd.CommandPath(), line)
 			}
 		}
 	})
+	if usage := newImportCommand().Flags().Lookup("format").Usage; !strings.Contains(usageOf("", newImportCommand().Flags()), usage) {
+		t.Errorf("the help of import breaks the short description %q", usage)
+	}
 	if !strings.Contains(root.UsageString(), "[$THUNDERDB_ADDR]") {
 		t.Error("the help of --addr does not name its variable")
 	}

@@ -26,21 +26,22 @@ func newImportCommand() *cobra.Command {
 		Long: `Import streams records into the cluster, overwriting keys that exist. The format
 comes from --format or from the file extension:
 
-  .csv .tsv              a table with a key column and a value column
-  .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
-                         they may also be indented or in an array; for other
-                         objects, select the field of the key with --key-column,
-                         and a list inside an object with --records
-  .json                  also a plain JSON object, or the output of consul kv export
-                         or etcdctl get -w json; these are detected by content
-  .rdb                   a Redis or Valkey snapshot; also detected by content
-  anything else          text: a key, a space or tab, and a value on each line;
-                         keys may contain spaces if all lines have a tab
+  .csv .tsv             a table with a key column and a value column
+  .ndjson .jsonl .json  {"key":...,"value":...} objects, as export writes them;
+                        they may also be indented or in an array; for other
+                        objects, select the field of the key with --key-column,
+                        and a list inside an object with --records
+  .json                 also a plain JSON object, or the output of
+                        consul kv export or etcdctl get -w json; these are
+                        detected by content
+  .rdb                  a Redis or Valkey snapshot; also detected by content
+  anything else         a table with tabs, or text: a key, a space or tab, and
+                        a value on each line
 
-The first row is a header if it names the selected columns, and data if its key
-cannot be a column's name. Otherwise say which, with --header or --header=false.
-By default the columns are named key and value. A key cannot be a name if it is
-a number or a UUID, or has a prefix up to : or / that the next key shares.
+The first row of a table is a header if it names the selected columns, by
+default key and value. It is also one if it has no digit, : or /, while every
+key below it has one. It is data if its key and the next are both numbers, both
+UUIDs, or share a prefix. Otherwise say which, with --header or --header=false.
 
 --key-template builds each key from CSV columns or JSON fields, and stores the
 whole record as JSON. A dot reaches a nested field, and {{ and }} are braces.
@@ -63,7 +64,7 @@ The exit code is 1 if any was rejected.`,
   thunderdb import users.csv.zst --key-column id --value-column email
   thunderdb import users.csv --key-template 'users/{id}'
   thunderdb import towns.json --key-column code
-  thunderdb import map.geojson --records features --key-template '{properties.id}'
+  thunderdb import map.json --records features --key-template '{properties.id}'
   consul kv export | thunderdb import -
   thunderdb import dump.rdb --dry-run
   thunderdb import redis://old:6379
@@ -232,6 +233,7 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	}
 	if in.selection != nil {
 		in.selection.Reject = events.reject
+		in.selection.ReportHeader = events.noteHeader
 	}
 	if err := in.refuseDoubts(i.consent(events.skip)); err != nil {
 		return err
@@ -258,6 +260,9 @@ func (i *importer) report(totals client.BulkLine, err error) error {
 	if i.dryRun {
 		summary = fmt.Sprintf("dry run: %d read, %d can be stored, %d cannot", totals.Read, totals.Stored, totals.Failed)
 		notStored = "cannot be stored"
+	}
+	if totals.SkippedHeader != "" {
+		summary += "; skipped the header on " + totals.SkippedHeader
 	}
 	if _, printErr := fmt.Fprintln(i.stdout, summary); printErr != nil {
 		return errors.Join(err, printErr)

@@ -17,9 +17,10 @@ import (
 // importLayout is what the flags say about the records of a file.
 type importLayout struct {
 	client.CSVLayout
-	template *ingest.Template // replaces KeyColumn
-	records  string
-	dialect  ingest.Dialect
+	template     *ingest.Template // replaces KeyColumn
+	templateText string
+	records      string
+	dialect      ingest.Dialect
 }
 
 // dialectFlag returns one of the flags that have set the dialect, or "".
@@ -56,22 +57,23 @@ func (l importLayout) forJSON(explicit bool) jsonSelection {
 	if !onlyColumns || (byNumber && !explicit) {
 		return jsonSelection{}
 	}
-	fields := jsonfile.Fields{Key: l.template, Value: l.ValueColumn}
+	selected := jsonSelection{Fields: jsonfile.Fields{Key: l.template, Value: l.ValueColumn}, records: l.records, template: l.templateText}
 	if l.KeyColumn != "" {
-		fields.Key = ingest.Column(l.KeyColumn)
+		selected.Key = ingest.Column(l.KeyColumn)
+		selected.template = "{" + l.KeyColumn + "}"
 	}
-	return jsonSelection{Fields: fields, records: l.records}
+	return selected
 }
 
 // addLayoutFlags defines the flags that describe a table. The returned function reads them.
 func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	var layout importLayout
-	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: only if the first row names the selected columns; import asks if that row may be either)")
+	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: detected; import asks if the first row may be either)")
 	f.IntVar(&layout.HeaderLine, "header-line", 0, "the CSV header is on line `N`; earlier lines are skipped")
 	f.StringVar(&layout.KeyColumn, "key-column", "", "`COLUMN` of the keys: a CSV header name or number from 1, or a field of JSON objects")
 	template := f.String("key-template", "", "`TEMPLATE` of the keys, such as 'users/{id}', with CSV header names or JSON fields in braces")
 	f.StringVar(&layout.records, "records", "", "`PATH` of the list inside a JSON object, such as features or data.items")
-	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
+	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default with a selected key: the whole record, or the other of two columns with --key-column)")
 	literalQuotes := f.Bool("literal-quotes", false, "quotes in the CSV or TSV are ordinary characters; --literal-quotes=false confirms that they enclose fields")
 	f.BoolVar(&layout.dialect.ShortRows, "short-rows", false, "accept CSV rows that omit their last fields, and read those as empty")
 	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored, and otherwise they are data, unless the header has one after each delimiter (default: detected)")
@@ -113,6 +115,7 @@ func (l *importLayout) setTemplate(text string) (err error) {
 	case l.NoHeader:
 		return errors.New("it takes the names of a header, so it cannot be combined with --header=false")
 	}
+	l.templateText = text
 	l.template, err = ingest.ParseTemplate(text)
 	return err
 }

@@ -17,8 +17,9 @@ type importReport struct {
 
 	mu       sync.Mutex // guards the fields below
 	bar      *progress
-	rejected int64 // the records that the node never saw
-	finished bool  // The input may still be read after a failed import.
+	rejected int64  // the records that the node never saw
+	header   string // as in BulkLine.SkippedHeader
+	finished bool   // The input may still be read after a failed import.
 }
 
 func (r *importReport) show(l client.BulkLine) {
@@ -51,12 +52,19 @@ func (r *importReport) skip(what string) {
 	}
 }
 
-// finish adds the records that the input's reader has rejected to the node's totals.
+func (r *importReport) noteHeader(header string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.header = header
+}
+
+// finish adds what the input's reader has rejected and skipped to the node's totals.
 func (r *importReport) finish(totals *client.BulkLine) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.finished = true
 	r.bar.finish()
+	totals.SkippedHeader = r.header
 	totals.Read += r.rejected
 	totals.Failed += r.rejected
 }

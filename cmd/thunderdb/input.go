@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
 	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
@@ -30,9 +31,10 @@ type input struct {
 	read   atomic.Int64 // the bytes read so far, before decompression
 	file   io.Closer    // nil for standard input
 
-	looksLikeJSON bool // the content starts like JSON, whatever the format
-	isAssumedText bool // neither a flag nor the file has named a format
-	isTableWithCR bool // its CR line endings are not converted, because quoted fields keep theirs
+	looksLikeJSON bool           // the content starts like JSON, whatever the format
+	isAssumedText bool           // neither a flag nor the file has named a format
+	kind          *filekind.Kind // what that text seems to be instead, or nil
+	isTableWithCR bool           // its CR line endings are not converted, because quoted fields keep theirs
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"

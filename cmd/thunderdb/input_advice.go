@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/base/shellword"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
@@ -15,8 +18,6 @@ func (a *importAdvice) Error() string { return a.text }
 
 func advicef(format string, args ...any) error { return &importAdvice{fmt.Sprintf(format, args...)} }
 
-const membersAdvice = "if the records are the members of an object, first turn them into a list, as with jq"
-
 // adviceOnResult returns the likely cause if an import of JSON has failed, or nil. err is the import's own error.
 func (in *input) adviceOnResult(stored, failed int64, err error) error {
 	hasFailedRecords := err == nil && failed > 0
@@ -25,7 +26,7 @@ func (in *input) adviceOnResult(stored, failed int64, err error) error {
 	case in.shape == nil:
 		return nil
 	case errors.Is(err, jsonfile.ErrNoList) && len(in.shape.Sample) == 0:
-		return errors.Join(in.listAdvice(), advicef(membersAdvice))
+		return cmp.Or(in.membersAdvice(), in.listAdvice())
 	case stored == 0 && in.converter == nil && rejectedAll:
 		return in.adviceOnRejection()
 	}
@@ -40,7 +41,7 @@ func (in *input) exportAdvice(c consent) error {
 			"(to select fields without those, pass --skip-unsupported)", in.name)
 	}
 	if advice := in.formatAdvice(); advice != nil && c.format != "json" && c.format != "ndjson" {
-		return fmt.Errorf("%w (to select fields as they are, pass --format json)", advice)
+		return fmt.Errorf("%w, and it takes no flags that select fields", advice)
 	}
 	return nil
 }
@@ -50,21 +51,21 @@ func (in *input) wholeInputAdvice(c consent) error {
 	if !in.isOneObject() || in.selected.Value != "" || c.format == "ndjson" {
 		return nil
 	}
-	if !in.shape.IsPartial && !in.shape.Sample.Fits(in.selected.Key) { // It will be rejected.
+	if !in.shape.IsPartial && !in.shape.Sample.Identifies(in.selected.Key) { // It will be rejected.
 		return nil
 	}
-	return in.wholeListAdvice("ndjson")
+	return in.wholeListAdvice()
 }
 
 func (in *input) isOneObject() bool { return len(in.shape.Sample) == 1 && !in.shape.Framing.IsList() }
 
 // wholeListAdvice returns a refusal if a long list is most of the input's first object, which is not read as a wrapper.
-// Otherwise it returns nil. format is the value of --format that accepts the input.
-func (in *input) wholeListAdvice(format string) error {
-	if !in.shape.MainList().IsFull() { // A short list is common in settings and in records.
+// Otherwise it returns nil.
+func (in *input) wholeListAdvice() error {
+	if !in.shape.MainList().Sample.IsFull() { // A short list is common in settings and in records.
 		return nil
 	}
-	return fmt.Errorf("a whole list would be in one value (if that is intended, pass --format %s): %w", format, in.listAdvice())
+	return fmt.Errorf("a whole list would be in one value: %w", in.listAdvice())
 }
 
 // adviceOnRejection says why no record of JSON is accepted, or returns nil.
@@ -74,14 +75,17 @@ func (in *input) adviceOnRejection() error {
 		return advice
 	}
 	var lists error
-	if !shape.Framing.IsList() {
+	mayBeWrapper := !shape.Framing.IsList() && (in.isOneObject() || len(shape.MainList().Sample) > 1)
+	if mayBeWrapper {
 		lists = in.listAdvice()
 	}
 	switch {
+	case in.selected.Key != nil && in.isOneObject():
+		return cmp.Or(in.nestedAdvice(), lists, in.membersAdvice())
 	case in.selected.Key != nil:
-		return errors.Join(lists, advicef("--key-template reaches a nested field with a dot, as in '{user.id}'; "+membersAdvice))
-	case shape.Content == jsonfile.Rows:
-		return errors.Join(lists, in.keyAdvice())
+		return cmp.Or(in.nestedAdvice(), lists)
+	case lists == nil && shape.Content == jsonfile.Rows:
+		return in.keyAdvice()
 	}
 	return lists
 }
@@ -100,26 +104,78 @@ func (in *input) formatAdvice() error {
 // keyAdvice lists the fields of objects that need a key.
 func (in *input) keyAdvice() error {
 	sample := in.shape.Sample
-	text := fmt.Sprintf("the first record of %s has %s; select the key with import's --key-column or --key-template, "+
-		"and the value with --value-column unless it is the whole object", in.name, sample.Fields())
+	text := fmt.Sprintf("the first record of %s has %s", in.name, describeFields(sample))
 	if in.isOneObject() {
 		text = "if each field is a key, use --format object; otherwise " + text
 	}
 	if sample.MayBeEncoded() {
-		text += "; if its values are base64 from Consul or etcd, use --format consul or --format etcd instead"
+		return advicef("%s; if the values are base64 from Consul or etcd, use --format consul or --format etcd, "+
+			"and otherwise select the fields with import's --key-column and --value-column", text)
 	}
-	return &importAdvice{text}
+	return advicef("%s; select the key with import's %s, and the value with --value-column unless it is the whole object",
+		text, cmp.Or(uniqueKeyFlag(sample), anyKeyFlag))
 }
 
-// listAdvice names the lists inside a wrapper. It returns nil if there are none.
+// nestedAdvice names the flags that reach the selected fields, if they are inside objects. Otherwise it returns nil.
+func (in *input) nestedAdvice() error {
+	flags, ok := in.selected.flagsFor(in.shape.Sample)
+	if ok && flags != "" {
+		return advicef("a selected field is inside an object; select it with %s instead", flags)
+	}
+	paths := pathsOf(in.selected.Key.Names()[0], in.shape.Sample.Paths())
+	if len(paths) > 1 && !in.isOneObject() {
+		return advicef("the first record has the fields %s; select one with --key-template instead", ingest.QuoteNames(paths))
+	}
+	return nil
+}
+
+// membersAdvice returns advice if the input is an object whose members are the records, and nil otherwise.
+func (in *input) membersAdvice() error {
+	if !in.selected.fitsMembers(in.shape.Paths()) {
+		return nil
+	}
+	return advicef("the records are the members of an object; first turn them into a list, as with jq")
+}
+
+// listAdvice names the flags that read a list inside a wrapper. It returns nil if there is no list.
 func (in *input) listAdvice() error {
-	paths := in.shape.Lists()
-	if len(paths) == 0 {
+	lists := in.shape.Lists()
+	if len(lists) == 0 {
 		return nil
 	}
 	where := in.name
 	if in.shape.IsPartial {
 		where = "the start of " + in.name
 	}
-	return advicef("%s has lists of objects at %s; import's --records reads one as records", where, ingest.QuoteNames(paths))
+	list := in.shape.MainList()
+	if len(lists) == 1 {
+		list = lists[0]
+	}
+	if list.Path == "" {
+		var paths []string
+		for _, l := range lists {
+			paths = append(paths, l.Path)
+		}
+		return advicef("%s has lists of objects at %s; select one with import's --records", where, ingest.QuoteNames(paths))
+	}
+	flags := strings.TrimSpace("--records " + shellword.Quote(list.Path) + " " + in.flagsForList(list.Sample))
+	return advicef("%s has a list of objects with %s; read it with import's %s", where, describeFields(list.Sample), flags)
+}
+
+// flagsForList returns the flags that the objects of a list need besides --records, or "".
+func (in *input) flagsForList(sample jsonfile.Sample) string {
+	if in.selected.Key != nil {
+		if flags, ok := in.selected.flagsFor(sample); ok {
+			return flags
+		}
+	}
+	switch sample.Content() {
+	case jsonfile.Records:
+		return ""
+	case jsonfile.ConsulEntries:
+		return "--format consul"
+	case jsonfile.EtcdEntries:
+		return "--format etcd"
+	}
+	return cmp.Or(uniqueKeyFlag(sample), "and "+anyKeyFlag)
 }

@@ -13,6 +13,7 @@ import (
 type jsonSelection struct {
 	jsonfile.Fields        // If it has a Key, the input is a list of any objects.
 	records         string // the path of that list, or ""
+	template        string // the text of the Key, in which a column is a placeholder
 	consent         jsonfile.Consent
 }
 
@@ -43,7 +44,7 @@ func (in *input) readJSON(format string) error {
 		in.convert(shape.Content)
 	case format == "" && !shape.Sample.StartsWithRecord():
 		if a := in.adviceOnRejection(); a != nil {
-			return usageError{fmt.Errorf("%s looks like JSON; pass --format text to import the lines as they are\n%w", in.name, a)}
+			return usageError{fmt.Errorf("%s looks like JSON: %w", in.name, a)}
 		}
 		return looksLike(in.name, "JSON", "use --format ndjson")
 	case shape.Keyless:
@@ -79,7 +80,7 @@ func (in *input) checkShape(c consent) error {
 	case in.selected.Key != nil:
 		return cmp.Or(in.exportAdvice(c), in.wholeInputAdvice(c))
 	case in.shape.Content == jsonfile.Object:
-		return in.wholeListAdvice(string(jsonfile.Object))
+		return in.wholeListAdvice()
 	}
 	return nil
 }
@@ -95,8 +96,7 @@ func (in *input) checkMerge(lastWins bool) error {
 	case inArray:
 		return fmt.Errorf("%s is a list; use --format json instead of --format object\n%w", in.name, in.keyAdvice())
 	case overwrites:
-		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; if that is intended, pass --last-wins, "+
-			"and otherwise --format json\n%w", in.keyAdvice())
+		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; use --format json instead\n%w", in.keyAdvice())
 	}
 	return nil
 }

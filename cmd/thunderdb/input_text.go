@@ -49,24 +49,38 @@ func (in *input) inspect(name, format string) error {
 	case isJSON:
 		return in.readJSON("")
 	}
-	in.isAssumedText = assumed
+	if assumed {
+		in.detectKind(base)
+	}
 	return nil
+}
+
+// detectKind examines an input for which neither a flag nor its name gives a format. A table with tabs is read as such.
+func (in *input) detectKind(name string) {
+	var read bytes.Buffer
+	in.kind = filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), name)
+	in.Reader = io.MultiReader(&read, in.Reader)
+	in.isAssumedText = in.kind != filekind.TSV
+	if in.kind == filekind.TSV {
+		in.format = client.CSV
+	}
 }
 
 // checkText refuses other kinds of files if the format is only assumed to be text, and makes in stop at a line that
 // may be misread.
 func (in *input) checkText() error {
-	if !in.isAssumedText {
+	switch {
+	case !in.isAssumedText:
 		return nil
+	case in.kind == nil:
+		in.Reader = ingest.CheckText(in.Reader)
+		return nil
+	case in.kind == filekind.CSV:
+		if _, err := ingest.NewTable(ingest.NewLines(in.Reader, nil, headSize), ingest.Layout{}, nil).Next(); ingest.IsDoubt(err) {
+			return looksLike(in.name, in.kind.Name, in.kind.Advice+". Also, "+err.Error())
+		}
 	}
-	base, _ := splitCompression(in.name)
-	var read bytes.Buffer
-	kind := filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), base)
-	if kind != nil {
-		return looksLike(in.name, kind.Name, kind.Advice)
-	}
-	in.Reader = ingest.CheckText(io.MultiReader(&read, in.Reader))
-	return nil
+	return looksLike(in.name, in.kind.Name, in.kind.Advice)
 }
 
 // peek returns a copy of the start of in, without leading byte order marks.
@@ -83,5 +97,5 @@ func (in *input) peek() []byte {
 }
 
 func looksLike(name, kind, advice string) error {
-	return usageError{fmt.Errorf("%s looks like %s; %s, or pass --format text to import the lines as they are", name, kind, advice)}
+	return usageError{fmt.Errorf("%s looks like %s; %s", name, kind, advice)}
 }

@@ -41,7 +41,8 @@ It verifies the backup and asks for confirmation before it writes anything.
 ` + targetHelp,
 		Example: `  thunderdb restore /mnt/backups
   thunderdb restore /mnt/backups --key user/1 --overwrite --dry-run
-  thunderdb restore s3://backups/thunderdb --prefix session/ --at 2026-12-19T14:00:00Z`,
+  thunderdb restore s3://backups/thunderdb --prefix session/ \
+      --at 2026-12-19T14:00:00Z`,
 		ValidArgsFunction: completeFiles,
 		RunE:              func(cmd *cobra.Command, args []string) error { return runRestore(cmd, args[0], &flags) },
 	}

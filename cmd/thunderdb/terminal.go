@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 )
 
-// maxColumns is the maximum line width of help and messages.
+// maxColumns is the maximum line width of messages.
 const maxColumns = 100
 
 // isTerminal reports whether a reader or writer is a terminal.

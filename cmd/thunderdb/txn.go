@@ -20,8 +20,10 @@ func newTxnCommand() *cobra.Command {
 If all conditions in "if" hold, the operations in "then" run. Otherwise those in "else" run,
 and the exit code is 8. If an operation fails, nothing is changed. See docs/use/http.md.`,
 		Example: `  thunderdb txn transfer.json
-  echo '{"if":[{"key":"a","at_least":5}],"then":[{"op":"add","key":"a","by":-5}]}' | thunderdb txn
-  echo '{"then":[{"op":"delete","prefix":"old/"},{"op":"list","prefix":"new/"}]}' | thunderdb txn`,
+  echo '{"if":[{"key":"a","at_least":5}],
+         "then":[{"op":"add","key":"a","by":-5}]}' | thunderdb txn
+  echo '{"then":[{"op":"delete","prefix":"old/"},
+                 {"op":"list","prefix":"new/"}]}' | thunderdb txn`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {

@@ -7,32 +7,52 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
-// DatabaseError is the doubt about a record that names another database than its import has selected.
+// DatabaseError is the doubt about records of another database than their import has selected. Named is the selected
+// one if only some records name it, because the others then come from database 0.
 type DatabaseError struct{ Named, Selected int }
 
 func (e *DatabaseError) Error() string {
-	return fmt.Sprintf("a record belongs to database %d, but database %d is selected; select none to keep the records' databases, "+
-		"or remove their field db to copy a database", e.Named, e.Selected)
+	cause := fmt.Sprintf("a record belongs to database %d, but database %d is selected", e.Named, e.Selected)
+	if e.Named == e.Selected {
+		cause = fmt.Sprintf("only some records name database %d, as in an export of all databases, so it would be merged with database 0", e.Named)
+	}
+	return cause + "; select none to keep the records' databases, or keep only the records of one and remove their field db"
 }
 
-// CheckDatabase returns a doubt with a *DatabaseError if a line of NDJSON names another database than the selected one.
-func CheckDatabase(line []byte, selected int) error {
+// DatabaseCheck finds the records that do not belong to the Selected database.
+type DatabaseCheck struct {
+	Selected             int
+	hasNamed, hasUnnamed bool
+}
+
+// Add takes the next line of NDJSON. It returns a doubt with a *DatabaseError, or nil.
+func (c *DatabaseCheck) Add(line []byte) error {
+	isRecord := false
+	isNamed := false
 	for name, value := range rawjson.Fields(line) {
+		isRecord = isRecord || string(name) == "key" || string(name) == "key_b64"
 		if string(name) != RecordMembers[MemberDB] {
 			continue
 		}
-		if db, err := strconv.Atoi(string(value)); err == nil && db != selected {
-			return Doubtf("%w", &DatabaseError{Named: db, Selected: selected})
+		db, err := strconv.Atoi(string(value))
+		if err == nil && db != c.Selected {
+			return Doubtf("%w", &DatabaseError{Named: db, Selected: c.Selected})
 		}
+		isNamed = string(value) != "null"
+	}
+	c.hasNamed = c.hasNamed || isNamed
+	c.hasUnnamed = c.hasUnnamed || (isRecord && !isNamed)
+	if c.hasNamed && c.hasUnnamed && c.Selected != 0 {
+		return Doubtf("%w", &DatabaseError{Named: c.Selected, Selected: c.Selected})
 	}
 	return nil
 }
 
-// CheckFirstDatabases is CheckDatabase for the lines that arrive first. It consumes none.
-func CheckFirstDatabases(lines *Lines, selected int) error {
+// AddAhead calls Add for the lines that arrive first. It consumes none.
+func (c *DatabaseCheck) AddAhead(lines *Lines) error {
 	lines.PeekFirst() // waits for them
 	return lines.firstDoubt(func() error {
 		line, _ := lines.Line() // The next read reports any error.
-		return CheckDatabase(line, selected)
+		return c.Add(line)
 	})
 }

@@ -3,9 +3,7 @@ package ingest
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"sync/atomic"
 )
 
 type doubt struct {
@@ -15,6 +13,16 @@ type doubt struct {
 }
 
 func (d doubt) Unwrap() error { return d.error }
+
+// choice returns the first choice that the doubt offers, or the zero Layout.
+func (d doubt) choice() Layout {
+	for _, arg := range d.args {
+		if choice, ok := arg.(Layout); ok {
+			return choice
+		}
+	}
+	return Layout{}
+}
 
 // Doubtf returns an error that stops an import, because the input may be misread or lose data from there on. Its text
 // should name the line, the cause and the flag that settles it. A reader that returns it has returned only whole lines.
@@ -28,16 +36,14 @@ func Doubtf(format string, args ...any) error {
 // with one setting; a choice about spaces also has the delimiter. Reword returns nil if err offers no choice.
 func Reword(err error, spell func(choice Layout) string) error {
 	d, _ := errors.AsType[doubt](err)
+	if d.choice() == (Layout{}) {
+		return nil
+	}
 	args := slices.Clone(d.args)
-	hasChoices := false
 	for i, arg := range args {
 		if choice, ok := arg.(Layout); ok {
 			args[i] = spell(choice)
-			hasChoices = true
 		}
-	}
-	if !hasChoices {
-		return nil
 	}
 	return Doubtf(d.format, args...)
 }
@@ -46,32 +52,4 @@ func Reword(err error, spell func(choice Layout) string) error {
 func IsDoubt(err error) bool {
 	_, ok := errors.AsType[doubt](err)
 	return ok
-}
-
-// Undoubted reads an input up to its first doubt, and then ends normally. So an import finishes the earlier records, and
-// its totals are exact.
-type Undoubted struct {
-	input io.Reader
-	doubt atomic.Pointer[error]
-}
-
-// UntilDoubt returns an Undoubted that reads input.
-func UntilDoubt(input io.Reader) *Undoubted { return &Undoubted{input: input} }
-
-// Read implements io.Reader.
-func (u *Undoubted) Read(p []byte) (int, error) {
-	n, err := u.input.Read(p)
-	if IsDoubt(err) {
-		u.doubt.Store(&err)
-		return n, io.EOF
-	}
-	return n, err
-}
-
-// Doubt returns the doubt that has ended the input, or nil. It may be called during a Read.
-func (u *Undoubted) Doubt() error {
-	if err := u.doubt.Load(); err != nil {
-		return *err
-	}
-	return nil
 }

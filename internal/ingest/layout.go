@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,7 +18,7 @@ type Layout struct {
 	ValueColumn string // like KeyColumn
 	Delimiter   byte
 	TrimSpaces  bool // spaces around a field are not part of it
-	KeepSpaces  bool // spaces before a field are data, unless the header has one after each delimiter
+	KeepSpaces  bool // spaces are data even if every row has one after each delimiter, unless the header has too
 	LastWins    bool // a row may replace an earlier one that has the same key
 }
 
@@ -74,6 +75,16 @@ func (l Layout) String() string {
 		delimiter += " "
 	}
 	return "--delimiter '" + delimiter + "'"
+}
+
+// with returns the layout after a choice that a doubt offers.
+func (l Layout) with(choice Layout) Layout {
+	l.Header = l.Header || choice.Header
+	l.HeaderLine = cmp.Or(choice.HeaderLine, l.HeaderLine)
+	l.Delimiter = cmp.Or(l.Delimiter, choice.Delimiter)
+	l.TrimSpaces = l.TrimSpaces || choice.TrimSpaces
+	l.LastWins = l.LastWins || choice.LastWins
+	return l
 }
 
 // headerAt is the choice of a header on a line.

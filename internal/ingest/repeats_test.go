@@ -7,19 +7,16 @@ import (
 
 func TestRepeatsBeyondTheBoundAreFoundIfTheyAreClose(t *testing.T) {
 	t.Parallel()
-	const most = 1024
-	r := NewRepeats()
-	r.most = most
-	r.mayGrow = func(int) bool { return false }
-	for i := range 20 * most {
-		if r.Replaces(fmt.Append(nil, i), fmt.Append(nil, i)) {
+	r := NewRepeats(func(int) bool { return false })
+	for i := range 5 * repeatStep {
+		if r.Replaces(fmt.Append(nil, i), nil) {
 			t.Fatalf("key %d is new, but replaces another", i)
 		}
+		if earlier := max(0, i-repeatStep/4); !r.Replaces(fmt.Append(nil, earlier), []byte("other")) {
+			t.Fatalf("missed a repeat of key %d after key %d", earlier, i)
+		}
 	}
-	if len(r.values) > most {
-		t.Errorf("remembers %d keys", len(r.values))
-	}
-	if r.Replaces([]byte("late"), []byte("1")) || !r.Replaces([]byte("late"), []byte("2")) {
-		t.Error("missed a repeat after the bound")
+	if keys := len(r.recent) + len(r.older); keys > 2*repeatStep {
+		t.Errorf("remembers %d keys", keys)
 	}
 }

@@ -10,12 +10,10 @@ import (
 // maxColumns is the number of fields of a row that are kept, so that a line of delimiters takes little memory.
 const maxColumns = 1 << 16
 
-const literalQuotesAdvice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
-
 // Errors that reject one row of a Table.
 var (
-	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote" + literalQuotesAdvice))
-	ErrOpenQuote  = BadLine(errors.New("missing closing quote" + literalQuotesAdvice))
+	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote"))
+	ErrOpenQuote  = BadLine(errors.New("missing closing quote"))
 )
 
 // scanner splits lines into rows and fields, as in RFC 4180. It is the only code that interprets the quotes of a table.
@@ -115,9 +113,7 @@ func (s *scanner) startField(line []byte) []byte {
 	text := s.skipSpaces(line)
 	isSpaced := len(text) < len(line)
 	isBlank := len(text) == 0 || text[0] == s.delimiter || text[0] == '\r' || text[0] == '\n'
-	if s.row.columns == 0 {
-		s.row.isIndented = isSpaced && !isBlank
-	} else if !isBlank {
+	if s.row.columns > 0 && !isBlank {
 		s.row.hasSpaced = s.row.hasSpaced || isSpaced
 		s.row.hasUnspaced = s.row.hasUnspaced || !isSpaced
 	}

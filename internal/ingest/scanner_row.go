@@ -26,7 +26,6 @@ type spelling struct {
 	hasQuotes       bool // a field is quoted
 	hasSpacedQuote  bool // a quoted field has a space outside its quotes
 	hasForeignQuote bool // a quote would open or close a field with another of the Delimiters
-	isIndented      bool // its first field starts with a space and other text
 	hasSpaced       bool // a space and other text follow a delimiter
 	hasUnspaced     bool // other text follows a delimiter
 }

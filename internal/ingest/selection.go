@@ -15,30 +15,27 @@ const MaxRecordBytes = 65 << 20
 type Selection struct {
 	// Reject is called by Read for each row or object that gives no record. It must be set before the first Read.
 	Reject func(position int64, err error)
+	// ReportHeader is called by Read as for a [Table].
+	ReportHeader func(header string)
 
 	lines   *Lines
-	next    func(*Record) error // returns errors like Table.Next
-	record  Record
+	next    func(*Row) error // returns errors like Table.Next
+	record  Row
 	out     bytes.Buffer
 	written int64 // the number of lines written
 	err     error
 }
 
-// Record is what a Selection writes. The key and the value are the contents of JSON strings.
-type Record struct {
-	Line       int64
-	Key, Value []byte
-	IsJSON     bool // the value is a JSON document
-}
-
-// NewSelection returns a Selection of the records that next reads from lines. next returns errors like [Table.Next].
-func NewSelection(lines *Lines, next func(*Record) error) *Selection {
-	return &Selection{lines: lines, next: next}
+// NewSelection returns a Selection of the records that next reads from lines. next returns errors like [Table.Next],
+// and sets the key and the value to the contents of JSON strings.
+func NewSelection(lines *Lines, next func(*Row) error) *Selection {
+	return &Selection{ReportHeader: func(string) {}, lines: lines, next: next}
 }
 
 // set makes a row of text or of a table the record, and returns err.
-func (r *Record) set(row Row, err error) error {
+func (r *Row) set(row Row, err error) error {
 	r.Line = row.Line
+	r.IsJSON = row.IsJSON
 	if err == nil {
 		r.Key = rawjson.AppendEscaped(r.Key, row.Key)
 		r.Value = rawjson.AppendEscaped(r.Value, row.Value)
@@ -70,7 +67,7 @@ func drain(out *bytes.Buffer, p []byte, err error) (int, error) {
 
 func (s *Selection) convert() error {
 	r := &s.record
-	*r = Record{Key: Reuse(r.Key), Value: Reuse(r.Value)}
+	*r = Row{Key: Reuse(r.Key), Value: Reuse(r.Value)}
 	err := s.next(r)
 	if err != nil && !IsBadLine(err) {
 		return err
@@ -87,7 +84,7 @@ func (s *Selection) convert() error {
 	return s.out.WriteByte('\n')
 }
 
-func (s *Selection) write(r *Record) {
+func (s *Selection) write(r *Row) {
 	s.out.WriteString(`{"key":"`)
 	s.out.Write(r.Key)
 	s.out.WriteString(`","value":"`)
@@ -104,15 +101,13 @@ func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) 
 	table := NewTable(NewLines(input, nil, 2*MaxRecordBytes), layout, nil)
 	table.dialect = dialect
 	table.template = key
-	return NewSelection(table.lines, func(r *Record) error {
-		err := r.set(table.Next())
-		r.IsJSON = table.columns.value == wholeRow
-		return err
-	})
+	s := NewSelection(table.lines, func(r *Row) error { return r.set(table.Next()) })
+	table.ReportHeader = func(header string) { s.ReportHeader(header) }
+	return s
 }
 
 // SelectText returns a Selection of text, which it reads verbatim.
 func SelectText(input io.Reader) *Selection {
 	text := NewText(NewLines(input, nil, MaxRecordBytes), true)
-	return NewSelection(text.lines, func(r *Record) error { return r.set(text.Next()) })
+	return NewSelection(text.lines, func(r *Row) error { return r.set(text.Next()) })
 }

@@ -12,11 +12,15 @@ import (
 // Table reads keys and values from CSV and TSV. It detects what its Layout leaves open from the first rows. If the
 // input can be read in two ways, or a field or a row would be lost, it stops with a doubt.
 type Table struct {
+	// ReportHeader is called with the line and the names of a first row that is skipped although it lacks the selected names.
+	ReportHeader func(header string)
+
 	scanner
 	layout   Layout
 	dialect  Dialect
 	template *Template // nil if a column has the keys
 
+	isStarted  bool
 	isDetected bool
 	isAssumed  bool // the delimiter is a comma, and neither the user nor a header has said so
 	header     header
@@ -31,35 +35,33 @@ type Table struct {
 // NewTable returns a Table that reads lines. It asks mayGrow, unless that is nil, before it takes more memory to find
 // repeated keys.
 func NewTable(lines *Lines, layout Layout, mayGrow func(bytes int) bool) *Table {
-	repeats := NewRepeats()
-	repeats.mayGrow = mayGrow
-	return &Table{scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout, repeats: repeats}
+	return &Table{ReportHeader: func(string) {}, scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout, repeats: NewRepeats(mayGrow)}
 }
 
 // ErrSeparator rejects a row of a Table that seems to have another delimiter than the rows around it.
 var ErrSeparator = BadLine(errors.New("the row may have another delimiter than the comma; " +
 	"name the right one with --delimiter, or start the file with a header such as key,value"))
 
+var errSpacedQuote = BadLine(errors.New("a quoted field has spaces outside its quotes"))
+
 // errNoRecord is the result of a row that holds no data.
 var errNoRecord = errors.New("the row is empty or a header")
 
-// Row is one record of a Table or Text.
+// Row is one record of a Table, Text or Selection.
 type Row struct {
 	Line       int64 // where the record starts, from 1
 	Key, Value []byte
+	IsJSON     bool // the value is a JSON document
 }
 
 // Next returns the next record, whose bytes are valid until the following call. The error is io.EOF at the end of the
 // input. If [IsBadLine] holds for it, Row.Line is set and reading can continue. A doubt about the first rows comes
 // before the first record.
 func (t *Table) Next() (Row, error) {
-	if !t.isDetected {
-		t.isDetected = true
-		if err := t.detect(); err != nil {
-			return Row{Line: 1}, err
-		}
-		if line, err := t.checkAhead(); err != nil {
-			return Row{Line: line}, err
+	if !t.isStarted {
+		t.isStarted = true
+		if line, err := t.start(); err != nil {
+			return Row{Line: line}, t.withFurtherDoubts(err)
 		}
 	}
 	err := errNoRecord
@@ -72,11 +74,39 @@ func (t *Table) Next() (Row, error) {
 	return t.record, nil
 }
 
-// checkAhead returns the first doubt about the rows that have already arrived.
-func (t *Table) checkAhead() (line int64, err error) {
+// start detects the layout, and returns the first doubt about the rows that have already arrived.
+func (t *Table) start() (line int64, err error) {
+	if !t.isDetected {
+		if err := t.detect(); err != nil {
+			return 1, err
+		}
+		t.isDetected = true
+	}
+	if err := t.detectPadding(); err != nil {
+		return 1, err
+	}
 	probe := *t
 	err = t.lines.firstDoubt(probe.readRow)
 	return probe.row.line, err
+}
+
+// withFurtherDoubts adds the doubts that would follow the first choice of one, so that a message has all flags that are needed.
+func (t *Table) withFurtherDoubts(err error) error {
+	first, _ := errors.AsType[doubt](err)
+	before := t.layout
+	t.layout = before.with(first.choice())
+	if t.layout == before {
+		return err
+	}
+	t.isDetected = t.isDetected && t.layout.HeaderLine == before.HeaderLine
+	t.trimSpaces = t.trimSpaces || t.layout.TrimSpaces
+	t.repeats = NewRepeats(t.repeats.mayGrow)
+	_, next := t.start()
+	further, ok := errors.AsType[doubt](t.withFurtherDoubts(next))
+	if !ok {
+		return err
+	}
+	return Doubtf(first.format+". Also, "+further.format, slices.Concat(first.args, further.args)...)
 }
 
 // readRow reads one row, and returns nil if it is a record.
@@ -94,7 +124,7 @@ func (t *Table) readRow() error {
 	case errors.Is(err, ErrAfterQuote) && t.isAssumed && t.row.hasForeignQuote:
 		return ErrSeparator
 	case err != nil:
-		return err
+		return t.withQuoteAdvice(err)
 	case t.row.filled == 0:
 		return errNoRecord
 	}
@@ -107,9 +137,6 @@ func (t *Table) readRow() error {
 	if err := t.checkColumns(); err != nil {
 		return err
 	}
-	if err := t.checkSpaces(); err != nil {
-		return err
-	}
 	t.records++
 	if err := checkText(t.row.text); err != nil {
 		return err
@@ -120,12 +147,29 @@ func (t *Table) readRow() error {
 	return t.checkRepeat()
 }
 
-// selectRecord sets t.record from the current row.
-func (t *Table) selectRecord() error {
-	if t.template != nil {
-		return t.expandRecord()
+// withQuoteAdvice adds a flag to an error about the quotes of TSV. In other tables quoting is the rule, and the flag would
+// keep the quotes of all valid fields.
+func (t *Table) withQuoteAdvice(err error) error {
+	isAboutQuotes := errors.Is(err, ErrAfterQuote) || errors.Is(err, ErrOpenQuote)
+	if !isAboutQuotes || t.delimiter != '\t' || t.dialect.Quotes == QuotesEnclose {
+		return err
 	}
-	t.record = Row{t.row.line, t.row.field(t.columns.key), t.row.field(t.columns.value)}
+	return fmt.Errorf("%w; if no field of this file is quoted, import with --literal-quotes", err)
+}
+
+// selectRecord sets t.record from the current row.
+func (t *Table) selectRecord() (err error) {
+	t.record = Row{Line: t.row.line, Key: t.row.field(t.columns.key), IsJSON: t.columns.value == wholeRow}
+	if t.template != nil {
+		if t.record.Key, err = t.expandKey(); err != nil {
+			return err
+		}
+	}
+	if t.record.IsJSON {
+		t.record.Value, err = t.encodeRow()
+		return err
+	}
+	t.record.Value = t.row.field(t.columns.value)
 	return nil
 }
 
@@ -134,11 +178,11 @@ func (t *Table) checkRepeat() error {
 	if t.layout.LastWins || !t.repeats.Replaces(t.record.Key, t.record.Value) {
 		return nil
 	}
-	advice := "build a unique key with import's --key-template"
-	if t.header.line == 0 {
-		advice = "select a column of unique keys with import's --key-column"
+	advice := ""
+	if t.columns.written > 2 {
+		advice = ", or select a key that is unique"
 	}
-	return Doubtf("line %d would replace an earlier record with the key %.100q; import with %v to keep only the last of each key, or %s",
+	return Doubtf("line %d would replace an earlier record with the key %.100q; import with %v to keep only the last of each key%s",
 		t.row.line, t.record.Key, Layout{LastWins: true}, advice)
 }
 
@@ -153,10 +197,11 @@ func (t *Table) checkSpelling() error {
 			"if they are, or with --literal-quotes=false if the field is quoted", r.line, t.lines.number)
 	case t.isAssumed && r.suggestsOtherDelimiter():
 		return ErrSeparator
+	case r.hasSpacedQuote && !t.trimSpaces && t.records >= SampleRows: // One odd row does not put the others in doubt.
+		return errSpacedQuote
 	case r.hasSpacedQuote && !t.trimSpaces:
-		return Doubtf("line %d has spaces around a quoted field; import with %v to ignore them, or with import's %s "+
-			"--literal-quotes if they and the quotes are data", r.line, Layout{Delimiter: t.delimiter, TrimSpaces: true},
-			Layout{Delimiter: t.delimiter}.String())
+		return Doubtf("line %d has spaces around a quoted field; import with %v to ignore the spaces around all fields",
+			r.line, Layout{Delimiter: t.delimiter, TrimSpaces: true})
 	}
 	return nil
 }
@@ -169,52 +214,18 @@ func (r *row) suggestsOtherDelimiter() bool {
 	return !r.hasQuotes && bytes.ContainsAny(r.field(0), ";\t")
 }
 
-// checkSpaces returns a doubt if a field of the current row starts with a space that may be padding or data.
-func (t *Table) checkSpaces() error {
-	hasSpace := t.row.hasSpaced || t.row.isIndented
-	if !hasSpace || t.trimSpaces || t.layout.KeepSpaces {
-		return nil
-	}
-	startsWithSpace := func(column int) bool { return bytes.HasPrefix(t.row.field(column), []byte(" ")) }
-	if t.layout.ValueColumn != "" && !slices.ContainsFunc(t.selectedColumns(), startsWithSpace) {
-		return nil
-	}
-	return Doubtf("line %d has a space before a field; import with %v to ignore such spaces, or with %v if they are data",
-		t.row.line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
-}
-
-// selectedColumns returns the columns of the key and the value, which must not be the whole row.
-func (t *Table) selectedColumns() []int {
-	if t.template != nil {
-		return append([]int{t.columns.value}, t.columns.placeholders...)
-	}
-	return []int{t.columns.value, t.columns.key}
-}
-
 // checkColumns rejects a row of the wrong width, and returns a doubt if a field would be dropped. Empty fields at the
 // end of a row are no columns, and further fields do not matter if the key and the value are selected.
 func (t *Table) checkColumns() error {
 	r := &t.row
 	c := &t.columns
-	isShort := r.columns < c.needed && !t.dialect.ShortRows
+	isShort := r.columns < c.needed && (!t.dialect.ShortRows || r.isRemark())
 	isSelected := t.layout.selectsPair() || (t.template != nil && t.layout.ValueColumn != "")
 	isWide := r.filled > c.needed && r.columns != c.written && !isSelected
-	if isShort || isWide {
-		var advice string
-		switch {
-		case isShort:
-			advice = "; if the missing fields are empty, import with --short-rows"
-		case t.template != nil:
-			advice = "; to store one field and drop the others, import with --value-column"
-		default:
-			advice = fmt.Sprintf("; to drop the further fields, import with --key-column %d --value-column %d", c.key+1, c.value+1)
-		}
-		if r.isMultiline || (r.hasQuotes && t.delimiter == '\t') {
-			advice += literalQuotesAdvice
-		}
-		return BadLine(fmt.Errorf("expected %d columns, found %d%s", c.needed, r.columns, advice))
+	if isShort || isWide { // The flags that accept such rows would also store comments, totals and truncated values.
+		return BadLine(fmt.Errorf("expected %d columns, found %d", c.needed, r.columns))
 	}
-	if t.template != nil || t.layout.ValueColumn != "" {
+	if c.value == wholeRow || t.layout.ValueColumn != "" {
 		return nil
 	}
 	for column := range r.filled {
@@ -241,10 +252,7 @@ func (t *Table) droppedDoubt(column int) error {
 	if column < len(t.header.names) && t.header.names[column] != "" {
 		name = fmt.Sprintf("%.64q", t.header.names[column])
 	}
-	wholeRows := ""
-	if t.header.line > 0 {
-		wholeRows = ", or with --key-template to store whole rows"
-	}
 	return Doubtf("line %d has data in column %s, which is neither the key nor the value; import with --value-column %d "+
-		"to drop the other columns%s; only NDJSON can set TTLs and content types", t.row.line, name, t.columns.value+1, wholeRows)
+		"to drop the other columns, or select the key with --key-template to store whole rows; only NDJSON can set TTLs and content types",
+		t.row.line, name, t.columns.value+1)
 }

@@ -11,10 +11,7 @@ import (
 
 // This file selects the columns of the key and the value.
 
-const (
-	numberAdvice    = "a placeholder is a name in the header, so for a table without one, select columns by number with --key-column and --value-column"
-	wholeRowsAdvice = ", or import whole rows with --key-template"
-)
+const numberAdvice = "a placeholder is a name in the header, so for a table without one, select columns by number with --key-column and --value-column"
 
 // errNoColumn is the error for a selected column that the table lacks.
 var errNoColumn = errors.New("no column")
@@ -23,7 +20,7 @@ var errNoColumn = errors.New("no column")
 type columns struct {
 	needed     int // the fields that a row must have
 	written    int // the fields of the header or first row, including empty ones at its end
-	key, value int // indexes; with a template, key is unused and value may be wholeRow
+	key, value int // indexes; key is unused with a template, and value may be wholeRow
 
 	placeholders []int    // the column of each of the template's
 	members      [][]byte // for a whole row, each column's name and a colon, as in a JSON object
@@ -35,13 +32,19 @@ func (t *Table) selectNamed() error {
 		return fmt.Errorf("a table may have %d columns", maxColumns)
 	}
 	var err error
-	if t.template != nil {
+	names := t.row.names()
+	lacksValue := t.layout.ValueColumn == "" && t.row.filled > 2 && !t.row.hasNames([]string{"value"})
+	switch {
+	case t.template != nil:
 		err = t.selectPlaceholders()
-	} else {
-		err = t.selectPair(t.row.names(), t.row.filled)
+	case t.layout.KeyColumn != "" && lacksValue:
+		t.columns = columns{needed: t.row.filled, written: len(names), value: wholeRow, members: memberNames(distinctNames(t.row.headings()))}
+		t.columns.key, err = findColumn(names, t.layout.KeyColumn)
+	default:
+		err = t.selectPair(names, t.row.filled)
 	}
 	// Names in another encoding do no harm unless they are stored, or cannot be found.
-	if (err != nil || t.template != nil) && checkText(t.row.text) != nil {
+	if (err != nil || t.columns.members != nil) && checkText(t.row.text) != nil {
 		return errors.New(`it is not UTF-8 text; save the file as UTF-8 ("CSV UTF-8" in a spreadsheet)`)
 	}
 	return err
@@ -77,11 +80,8 @@ func (t *Table) selectPair(names []string, filled int) error {
 	case valueErr != nil && t.layout.ValueColumn != "":
 		return valueErr
 	case needed != 2 && (keyErr != nil || valueErr != nil):
-		wholeRows := ""
-		if slices.ContainsFunc(names, isWord) {
-			wholeRows = wholeRowsAdvice
-		}
-		return fmt.Errorf("found %d columns; select two with --key-column and --value-column%s", needed, wholeRows)
+		return fmt.Errorf("found %d columns; select the key with --key-column and the value with --value-column; "+
+			"below a header, the value is otherwise the whole row", needed)
 	case keyErr != nil && valueErr != nil:
 		key = 0
 		value = 1
@@ -98,9 +98,12 @@ func (t *Table) selectPair(names []string, filled int) error {
 	return nil
 }
 
-// columnAdvice ends the error about a column that the header lacks.
-func (t *Table) columnAdvice() string {
-	if t.template != nil && !slices.ContainsFunc(t.wantedNames(), isWord) {
+// columnAdvice ends an error about the header, if that lacks a column.
+func (t *Table) columnAdvice(err error) string {
+	switch {
+	case !errors.Is(err, errNoColumn):
+		return ""
+	case t.template != nil && !slices.ContainsFunc(t.wantedNames(), isWord):
 		return "; " + numberAdvice
 	}
 	return "; use a name in the header, or select another header with --header-line"

@@ -2,9 +2,8 @@ package ingest
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 )
 
 // This file finds the header of a table, by these rules:
@@ -13,7 +12,7 @@ import (
 //     the first row that has a delimiter.
 //   - Rows above it are skipped only if they cannot be records of the table.
 //   - A later row that equals the header is skipped, as in joined files.
-//   - If no row has those names, table_headerless.go decides whether the first is data.
+//   - If no row has those names, table_headerless.go decides what the first one is.
 
 // headerSearchRows is how far a header with selected names is looked for.
 const headerSearchRows = 1000
@@ -32,6 +31,8 @@ func (t *Table) detect() error {
 	}
 	t.literalQuotes = t.dialect.Quotes == QuotesLiteral
 	t.trimSpaces = t.layout.TrimSpaces
+	key, _ := strconv.Atoi(t.layout.KeyColumn) // A name is found with the header.
+	t.columns = columns{needed: 2, written: 2, key: max(0, key-1), value: 1}
 	t.detectLineEnds()
 	if t.readDeclaration() {
 		t.layout.Delimiter = t.delimiter
@@ -40,7 +41,7 @@ func (t *Table) detect() error {
 		return t.useHeaderLine()
 	}
 	if t.layout.NoHeader {
-		return t.useNoHeader()
+		return t.useUnnamed()
 	}
 	most := SampleRows
 	if len(t.wantedNames()) > 0 {
@@ -53,7 +54,7 @@ func (t *Table) detect() error {
 	if t.layout.Header || len(t.wantedNames()) > 0 {
 		return t.useFirstRow()
 	}
-	return t.useNoHeader()
+	return t.useUnnamed()
 }
 
 // wantedNames returns the names that the header must have.
@@ -98,10 +99,6 @@ func (t *Table) findNames(candidates []byte, most int) (best reading) {
 // useHeaderLine reads the header where the layout has it.
 func (t *Table) useHeaderLine() error {
 	line := int64(t.layout.HeaderLine)
-	advice := ""
-	if len(t.wantedNames()) > 0 {
-		advice = t.headerAdvice(t.findNames(t.candidates(), headerSearchRows).rows, line)
-	}
 	t.skipThrough(line - 1)
 	found := t.findNames(t.candidates(), 1)
 	if found.rows == nil {
@@ -111,23 +108,10 @@ func (t *Table) useHeaderLine() error {
 		}
 	}
 	if len(found.rows) == 0 || found.rows[0].line != line {
-		return cmp.Or(t.lines.failure(), Doubtf("header line %d is empty or past the end of the input%s", line, advice))
+		return cmp.Or(t.lines.failure(), Doubtf("header line %d is empty or past the end of the input", line))
 	}
 	t.delimiter = found.delimiter
-	return t.readHeader(&found.rows[0], advice)
-}
-
-// headerAdvice suggests the last of rows, which has the headerNames, instead of a header on another line.
-func (t *Table) headerAdvice(rows []sampleRow, instead int64) string {
-	isNumbered := !slices.ContainsFunc(t.headerNames(), isWord)
-	if len(rows) == 0 || rows[len(rows)-1].line == instead || countUncommented(rows) > SampleRows || isNumbered {
-		return ""
-	}
-	return fmt.Sprintf("; line %d has %s, so if it is the header, import with --header-line %[1]d", rows[len(rows)-1].line, QuoteNames(t.headerNames()))
-}
-
-func countUncommented(rows []sampleRow) int {
-	return len(slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.isComment }))
+	return t.readHeader(&found.rows[0])
 }
 
 // useNamedHeader makes the last of rows the header, if its names prove that the others are titles.
@@ -135,24 +119,22 @@ func (t *Table) useNamedHeader(rows []sampleRow) error {
 	named := &rows[len(rows)-1]
 	wanted := t.wantedNames()
 	record := slices.IndexFunc(rows[:len(rows)-1], func(r sampleRow) bool { return t.mayBeRecord(&r, named) })
-	if record < 0 && countUncommented(rows) > SampleRows {
+	uncommented := slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.isComment })
+	if record < 0 && len(uncommented) > SampleRows {
 		record = 0
 	}
 	switch above := t.tableAbove(named); {
 	case record >= 0 && len(wanted) > 0:
-		return t.readHeader(&rows[record], t.headerAdvice(rows, 0)) // It fails, and says what that row lacks.
-	case record >= 0 && t.layout.Header:
-		return titleDoubt(&rows[record].row, &named.row)
+		return t.readHeader(&rows[record]) // It fails, and says what that row lacks.
 	case record >= 0:
-		return Doubtf("%v looks like a header, but %v may be data; import with %v to skip the lines above the header, "+
-			"or with %v if all are data", &named.row, &rows[record].row, headerAt(named.line), Layout{NoHeader: true})
+		return titleDoubt(&rows[record].row, &named.row)
 	case above != nil:
 		return Doubtf("the rows from %v may be data above the header; import with %v to skip them, or split the file there",
 			&above.row, headerAt(named.line))
 	case len(wanted) > 0 && !t.layout.Header && !slices.ContainsFunc(wanted, isWord):
 		return Doubtf("%v may be data; import with --header if it is the header; %s", &named.row, numberAdvice)
 	}
-	return t.readHeader(named, "")
+	return t.readHeader(named)
 }
 
 // mayBeRecord reports whether a row above a header with the headerNames could be part of the table.
@@ -183,20 +165,29 @@ func (t *Table) useFirstRow() error {
 		if at := slices.IndexFunc(rows, func(r sampleRow) bool { return r.hasNames(wanted) }); at >= 0 {
 			return t.useNamedHeader(rows[:at+1])
 		}
-		return t.readHeader(&rows[firstOfTable(rows)], "") // It fails, and says what that row lacks.
+		return t.readHeader(&rows[firstOfTable(rows)]) // It fails, and says what that row lacks.
 	}
+	first, err := t.declaredHeader(rows)
+	if err != nil {
+		return err
+	}
+	t.ReportHeader(first.String())
+	return t.readHeader(first)
+}
+
+// declaredHeader returns the row that Layout.Header means. That is a doubt only if it, or a row above it, looks like a title.
+func (t *Table) declaredHeader(rows []sampleRow) (*sampleRow, error) {
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
 	followsComment := at > 0 && rows[at-1].isComment
-	isEvident := first.isApart || followsComment || isAboveDigits(rows[at:])
+	isEvident := first.isApart || followsComment || isHeader(rows[at:], t.columns.key)
 	if at > 0 && (countNumbers(first.names()) > 0 || !isEvident) {
-		return Doubtf("%v has no delimiter, and %v may be data; import with %v if that is the header, "+
-			"or with %v if it is data", &rows[at-1].row, &first.row, headerAt(first.line), Layout{NoHeader: true})
+		return nil, askHeader(&first.row, headerAt(first.line))
 	}
-	if other := laterHeader(rows[at:]); other != nil && first.err == nil {
-		return titleDoubt(&first.row, &other.row)
+	if other := laterHeader(rows[at:], t.columns.key); other != nil && first.err == nil {
+		return nil, titleDoubt(&first.row, &other.row)
 	}
-	return t.readHeader(first, "")
+	return first, nil
 }
 
 // checkEmpty is for a table that needs a header, and has none in its sample. It returns io.EOF if there are no rows either.
@@ -214,12 +205,12 @@ func (t *Table) checkEmpty() error {
 }
 
 func titleDoubt(first, second *row) error {
-	return Doubtf("%v may be a title above the header on %v; import with %v to skip it, or with %v if it is the header itself",
-		first, second, headerAt(second.line), headerAt(first.line))
+	return Doubtf("%v may be a title above the header on %v; import with %v to skip it, with %v if it is the header itself, "+
+		"or with %v if all rows are data", first, second, headerAt(second.line), headerAt(first.line), Layout{NoHeader: true})
 }
 
-// readHeader consumes the input through a header, and selects the columns. advice ends any error.
-func (t *Table) readHeader(r *sampleRow, advice string) error {
+// readHeader consumes the input through a header, and selects the columns.
+func (t *Table) readHeader(r *sampleRow) error {
 	t.skipThrough(r.line - 1)
 	t.trimSpaces = t.layout.TrimSpaces || (r.isSpaced() && t.delimiter != '\t')
 	err := t.scan()
@@ -227,19 +218,13 @@ func (t *Table) readHeader(r *sampleRow, advice string) error {
 		err = t.selectNamed()
 	}
 	if err != nil {
-		if failure := t.lines.failure(); failure != nil {
-			return failure
-		}
-		if errors.Is(err, errNoColumn) && advice == "" {
-			advice = t.columnAdvice()
-		}
 		// The cause is not wrapped, because no row can be read without the header.
-		return Doubtf("header on %v: %s%s", &t.row, err.Error(), advice)
+		return cmp.Or(t.lines.failure(), Doubtf("header on %v: %s%s", &t.row, t.withQuoteAdvice(err).Error(), t.columnAdvice(err)))
 	}
 	names := t.row.names()
 	selected := t.wantedNames()
 	if len(selected) == 0 {
-		selected = []string{names[t.columns.key], names[t.columns.value]}
+		selected = []string{names[t.columns.key], names[max(0, t.columns.value)]}
 	}
 	if !slices.ContainsFunc(selected, isWord) {
 		selected = nil

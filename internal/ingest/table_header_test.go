@@ -55,15 +55,14 @@ func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
 	checkTables(t, cases)
 	checkDoubts(t, []doubtCase{
 		{"sku,\nP1,5\nP2,7", "--header", "may be a title", map[string]string{"--header-line 1": "2: P1=5 / 3: P2=7"}},
-		{"#fruit,color\napple,red", "--header", "may be a title", map[string]string{"--header-line 1": "2: apple=red"}},
-		{"price\nP1,5\nP2,7", "--header", `line 2 ("P1", "5") may be data`, nil},
-		{"# note\nFruit\napple,red\npear,green", "--header", `line 3 ("apple", "red") may be data`, nil},
-		{"Fruit\napple,red\npear,green", "--header", `line 2 ("apple", "red") may be data`, map[string]string{"--header-line 2": "3: pear=green"}},
-		{"a,1\nkey,value\nb,2", "", `line 1 ("a", "1") may be data`, map[string]string{
+		{"price\nP1,5\nP2,7", "--header", `line 2 ("P1", "5") may be a header or data`, nil},
+		{"# note\nFruit\napple,red\npear,green", "--header", `line 3 ("apple", "red") may be a header or data`, nil},
+		{"Fruit\napple,red\npear,green", "--header", `line 2 ("apple", "red") may be a header or data`, map[string]string{"--header-line 2": "3: pear=green"}},
+		{"a,1\nkey,value\nb,2", "", `line 1 ("a", "1") may be a title`, map[string]string{
 			"--header-line 2": "3: b=2", "--header=false": "1: a=1 / 2: key=value / 3: b=2",
 		}},
 		{"id,type\nkey,value", "--header", "line 2", map[string]string{"--header-line 1": "2: key=value"}},
-		{"1,a\nid,name\nx,b", "--key-column 'id' --value-column 'name'", `no column "id"`, map[string]string{"--header-line 2": "3: x=b"}},
+		{"1,a\nid,name\nx,b", "--key-column 'id' --value-column 'name'", `no column "id"`, nil},
 		{"1,a\n2,1", "--key-template '{1}'", "select columns by number", map[string]string{"--header": `2: 2={"1":"2","a":"1"}`}},
 	})
 }
@@ -95,7 +94,7 @@ func TestFirstRowIsDataIfItsKeyCannotBeAName(t *testing.T) {
 	t.Parallel()
 	const id = "6ba7b810-9dad-11d1-80b4-00c04fd430C8"
 	checkTables(t, []tableCase{
-		{"7,name\nx,b", "", "1: 7=name / 2: x=b"},
+		{"7,name\n8,b", "", "1: 7=name / 2: 8=b"},
 		{"-1.5,a", "", "1: -1.5=a"},
 		{"7,\n8,b", "", "1: 7= / 2: 8=b"},
 		{id + ",name", "", "1: " + id + "=name"},
@@ -103,6 +102,41 @@ func TestFirstRowIsDataIfItsKeyCannotBeAName(t *testing.T) {
 		{"/old/a,x\n\n/b,y", "", "1: /old/a=x / 3: /b=y"},
 		{"Ada,7\nBob,8", "--key-column 2", "1: 7=Ada / 2: 8=Bob"},
 	})
+}
+
+func TestFirstRowIsAHeaderIfOnlyTheKeysBelowItHaveDigitsOrPaths(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"id,name\n1,a\nA-2,b", "", "2: 1=a / 3: A-2=b"},
+		{"from\tto\n/a\tx\nu:b\ty", "", "2: /a=x / 3: u:b=y"},
+		{"Prices\n,price\nP1,5\nP2,7\n,price", "", "3: P1=5 / 4: P2=7"},
+		{"name,id\na,1\nb,2", "--key-column 2", "2: 1=a / 3: 2=b"},
+	})
+	var cases []doubtCase
+	for _, table := range []string{"id,name\n1,a", "id,2021\n1,a\n2,b", "host,localhost\nport,80\nwait,30", "id,a\n1,a\n2,b\nc,c", "2020,a\nb,c"} {
+		cases = append(cases, doubtCase{table, "", "may be a header or data", nil})
+	}
+	checkDoubts(t, cases)
+}
+
+func TestAnswerAboutTheHeaderIsFinal(t *testing.T) {
+	t.Parallel()
+	checkDoubts(t, []doubtCase{
+		{"setting,default\nhost,localhost\nport,80\nwait,30", "", "line 1", map[string]string{"--header": "2: host=localhost / 3: port=80 / 4: wait=30"}},
+		{"user,name\nroot,Ada\nu1,b\nu2,c", "", "line 1", map[string]string{"--header": "2: root=Ada / 3: u1=b / 4: u2=c"}},
+		{"#fruit,color\n\napple,red", "", "line 1", map[string]string{"--header": "3: apple=red"}},
+		{"Fruit\nfruit,color\napple,red", "", "line 2", map[string]string{"--header-line 2": "3: apple=red"}},
+	})
+}
+
+func TestOneDoubtNamesAllFlagsThatATableNeeds(t *testing.T) {
+	t.Parallel()
+	checkDoubts(t, []doubtCase{
+		{"cy,en\nci, hound\nci, dog", "", "--header if ... --delimiter ', ' ... --last-wins", nil},
+		{"n,id,a\nx,1,y", "", "--header if ... --key-column ... --value-column", nil},
+		{"a;b,c\nd;e,f", "", "--delimiter ';'... --header if", nil},
+	})
+	checkTables(t, []tableCase{{"cy,en\nci, hound\nci, dog", "--header --delimiter ', ' --last-wins", "2: ci=hound / 3: ci=dog"}})
 }
 
 func TestAnyOtherFirstRowIsADoubt(t *testing.T) {
@@ -118,8 +152,6 @@ func TestAnyOtherFirstRowIsADoubt(t *testing.T) {
 		{"7,Ada\n8,Bob", "--key-column 2", "line 1", nil},
 		{"2026,\nsku,price\nP1,5", "", `line 2 ("sku", "price")`, nil},
 		{"Prices,\nsku,price\nP1,5", "", "--header-line", nil},
-		{"Prices\nsku,price\nP1,5\nP2,7", "", "line 2", map[string]string{"--header": "3: P1=5 / 4: P2=7"}},
-		{"n,id,a\nx,1,y", "", "select two with --key-column and --value-column, or import whole rows with --key-template", nil},
 		{"id,n,a\n1,x,y", "--key-column 1 --value-column 3", "line 1", map[string]string{"--header": "2: 1=y"}},
 	})
 }
@@ -129,10 +161,8 @@ func TestTitleIsNotTakenForTheHeader(t *testing.T) {
 	const table = "sku,price\nP1,5\nP2,7"
 	checkDoubts(t, []doubtCase{
 		{"Price list,March\n\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
-		{"Price list,March\n" + table, "--header", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
 		{"Prices,\n,\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
 		{",Shares,\ntown,x,y 2016\na,1,2", "--header --key-column 1 --value-column 2", "line 2", map[string]string{"--header-line 2": "3: a=1"}},
-		{"Fruit,March\n\nfruit,color\napple,red", "--header", "line 3", map[string]string{"--header-line 3": "4: apple=red"}},
 	})
 }
 
@@ -207,13 +237,12 @@ func TestColumnsOfOneNameAreNumbered(t *testing.T) {
 
 func TestUnusableHeaderIsExplained(t *testing.T) {
 	t.Parallel()
-	const record = `...: 1={"id":"1","a":"2"}...`
 	checkDoubts(t, []doubtCase{
 		{"id;Gr\xf6\xdfe\r\n1;40\r\n", "--key-column 'id' --value-column 'Größe'", "save the file as UTF-8", nil},
-		{"Report\nid,a\n1,2\n3,4", "--key-template '{id}' --header-line 1", `no column "id"`, map[string]string{"--header-line 2": record + " / ..."}},
-		{"Report\n\nid,a\n1,2", "--key-template '{id}' --header-line 2", "is empty", map[string]string{"--header-line 3": record}},
+		{"Report\nid,a\n1,2\n3,4", "--key-template '{id}' --header-line 1", `no column "id"`, nil},
+		{"Report\n\nid,a\n1,2", "--key-template '{id}' --header-line 2", "is empty", nil},
 		{"a,1", "--header-line 5", "header line 5 is empty or past the end of the input", nil},
-		{"\"size\" (cm),n\n1,2", "--header", "after a closing quote", map[string]string{"--literal-quotes": "2: 1=2"}},
+		{"\"size\" (cm)\tn\n1\t2", "--header", "after a closing quote", map[string]string{"--literal-quotes": "2: 1=2"}},
 		{"1,a", "--key-column 3", `no column "3" among the 2 columns`, nil},
 		{"a,a\n1,2", "--key-column 'a'", `several columns are named "a"; select one by number`, nil},
 		{"7,a\n8,b\n1,c", "--key-template '{1}'", "select columns by number", nil},
@@ -222,17 +251,10 @@ func TestUnusableHeaderIsExplained(t *testing.T) {
 	checkTables(t, []tableCase{{late, "--key-template '{id}'", `error: header on line 1 ("code", "name"): no column "id"; use a name in the header...`}})
 }
 
-func TestTemplateIsAdvisedOnlyForATableWithAHeader(t *testing.T) {
+func TestKeyColumnAloneStoresWholeRowsOfAWideTable(t *testing.T) {
 	t.Parallel()
-	const rows = "1,Kettle,19\n1,Rake,12\n"
-	for _, flags := range []string{"", "--key-column 1", "--key-column 1 --header=false", "--key-column 1 --value-column 2"} {
-		if got := describe(selectRows(t, strings.NewReader(rows), flags)); strings.Contains(got, "--key-template") {
-			t.Errorf("without a header, %s: %s", flags, got)
-		}
-	}
-	for _, flags := range []string{"", "--key-column 'id'", "--key-column 'id' --value-column 2"} {
-		if got := describe(selectRows(t, strings.NewReader("id,name,price\n"+rows), flags)); !strings.Contains(got, "--key-template") {
-			t.Errorf("with a header, %s: %s", flags, got)
-		}
-	}
+	const table = "id,a,a\n1,x,y\n2,z,"
+	const rows = `2: 1={"id":"1","a":"x","a_2":"y"} / 3: 2={"id":"2","a":"z","a_2":""}`
+	checkTables(t, []tableCase{{table, "--key-column 'ID'", rows}, {table, "--key-column 1", rows}})
+	checkDoubts(t, []doubtCase{{"1,x,y\n2,z,z", "--key-column 1", "--value-column", nil}})
 }

@@ -7,20 +7,52 @@ import (
 	"slices"
 )
 
-// This file starts a table whose first row does not name the selected columns. That row is data if its key cannot be a
-// column's name. Otherwise the user must say what it is.
+// This file starts a table whose first row does not name the selected columns. The keys decide what that row is, and
+// never the values. If they do not, the user must say.
+
+// keyMarks are common in keys, and rare in the names of columns.
+const keyMarks = digits + ":/"
 
 var uuid = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
-// useNoHeader reads a table of which every row is data.
-func (t *Table) useNoHeader() error {
+// isHeader reports whether the first row has none of the keyMarks, while every key below it has one. It needs two such keys.
+func isHeader(rows []sampleRow, key int) bool {
+	first := &rows[0]
+	if first.filled < 2 || bytes.ContainsAny(first.text, keyMarks) {
+		return false
+	}
+	below := slices.DeleteFunc(slices.Clone(rows[1:]), func(r sampleRow) bool {
+		return r.columns < 2 || r.isRemark() || r.isRule() || r.equals(first.names())
+	})
+	return len(below) >= 2 && !slices.ContainsFunc(below, func(r sampleRow) bool { return !bytes.ContainsAny(r.field(key), keyMarks) })
+}
+
+// isData reports whether the first row is evidently a record.
+func isData(rows []sampleRow, key int) bool {
+	var next []byte
+	if len(rows) > 1 {
+		next = rows[1].name(key)
+	}
+	return !rows[0].isComment && AreKeys(rows[0].name(key), next)
+}
+
+// AreKeys reports whether the first two keys of a table are both numbers, both UUIDs, or equal up to and including a
+// colon or slash. The first is then no column's name. next is empty if the table has one row.
+func AreKeys(first, next []byte) bool {
+	bothMatch := func(kind *regexp.Regexp) bool { return kind.Match(first) && (len(next) == 0 || kind.Match(next)) }
+	end := bytes.IndexAny(first, ":/")
+	sharePrefix := end >= 0 && bytes.HasPrefix(next, first[:end+1])
+	return bothMatch(number) || bothMatch(uuid) || sharePrefix
+}
+
+// useUnnamed reads a table that is not known to have a header.
+func (t *Table) useUnnamed() error {
 	found, err := t.chooseDelimiter(t.candidates())
 	if err != nil {
 		return err
 	}
 	t.delimiter = found.delimiter
 	t.isAssumed = t.layout.Delimiter == 0 && t.delimiter == ','
-	t.columns = columns{needed: 2, written: 2, key: 0, value: 1}
 	if !t.layout.NoHeader {
 		t.header.selected = t.headerNames()
 	}
@@ -33,8 +65,10 @@ func (t *Table) useNoHeader() error {
 	}
 	table := rows[firstOfTable(rows):]
 	err = t.selectUnnamed(table)
-	if unsure := t.possibleHeader(rows); unsure != nil && !errors.Is(err, errNoColumn) {
-		return headerDoubt(unsure, err)
+	records := slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.err != nil || (r.columns < 2 && !t.dialect.ShortRows) })
+	isSettled := t.layout.NoHeader || errors.Is(err, errNoColumn) || len(records) == 0 || isData(records, t.columns.key)
+	if !isSettled {
+		return t.inferHeader(rows, records)
 	}
 	if err != nil {
 		return Doubtf("%v: %w", &table[0].row, err)
@@ -42,43 +76,25 @@ func (t *Table) useNoHeader() error {
 	return nil
 }
 
-// possibleHeader returns the first row that would be stored, if its key could be a column's name. Otherwise it returns nil.
-// A number alone may be a title such as a year, so then the next row is tested too.
-func (t *Table) possibleHeader(rows []sampleRow) *row {
-	if t.layout.NoHeader {
-		return nil
-	}
-	rows = slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.err != nil || (r.columns < 2 && !t.dialect.ShortRows) })
-	for i, r := range rows {
-		key := r.name(t.columns.key)
-		switch {
-		case number.Match(key) && r.mayBeTitle():
-			continue
-		case number.Match(key), uuid.Match(key):
-			return nil
-		case i+1 < len(rows) && !r.isComment && sharesPrefix(key, rows[i+1].name(t.columns.key)):
-			return nil
-		}
-		return &r.row
-	}
-	return nil
-}
-
-// sharesPrefix reports whether two keys are equal up to and including the first colon or slash.
-func sharesPrefix(key, next []byte) bool {
-	end := bytes.IndexAny(key, ":/")
-	return end >= 0 && bytes.HasPrefix(next, key[:end+1])
-}
-
-// headerDoubt asks whether a row is the header. columnsErr is set if the columns must be selected in either case.
-func headerDoubt(r *row, columnsErr error) error {
-	more := ""
+// inferHeader reads the first of records as the header if that is evident, and otherwise asks what it is. rows also has
+// the titles and the faulty rows.
+func (t *Table) inferHeader(rows, records []sampleRow) error {
+	first := &records[0]
+	declared, err := t.declaredHeader(rows)
+	answer := Layout{Header: true}
 	switch {
-	case columnsErr != nil:
-		more = "; also " + columnsErr.Error() + wholeRowsAdvice
-	case r.mayBeTitle():
-		more = "; if it is a title, name the header's line with import's --header-line"
+	case err != nil:
+		return err
+	case declared.line != first.line:
+		answer = headerAt(first.line)
+	case isHeader(records, t.columns.key) && t.tableAbove(first) == nil:
+		t.ReportHeader(first.String())
+		return t.readHeader(first)
 	}
-	return Doubtf("%v may be a header or data; import with %v if it is the header, or with %v if it is data%s",
-		r, Layout{Header: true}, Layout{NoHeader: true}, more)
+	return askHeader(&first.row, answer)
+}
+
+// askHeader asks whether a row is the header. answer says that it is.
+func askHeader(r *row, answer Layout) error {
+	return Doubtf("%v may be a header or data; import with %v if it is the header, or with %v if it is data", r, answer, Layout{NoHeader: true})
 }

@@ -20,7 +20,7 @@ func (t *Table) readJoinedHeader() error {
 	}
 	if len(named.rows) == 1 {
 		t.delimiter = named.delimiter
-		return cmp.Or(t.readHeader(&named.rows[0], ""), errNoRecord)
+		return cmp.Or(t.readHeader(&named.rows[0]), errNoRecord)
 	}
 	if isDeclared {
 		return errNoRecord
@@ -33,7 +33,7 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	r := &t.row
 	h := &t.header
 	isRepeat := h.line > 0 && r.equals(h.names)
-	isUnderline := h.line > 0 && r.line == h.line+1 && !bytes.ContainsFunc(r.text, isNotRule) && bytes.Contains(r.text, []byte("---"))
+	isUnderline := h.line > 0 && r.line == h.line+1 && r.isRule()
 	repeatsWords := isRepeat && slices.ContainsFunc(h.names, isWord)
 	if isUnderline || repeatsWords {
 		return errNoRecord
@@ -62,8 +62,10 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	return Doubtf("%v looks like a header; import with %v if it is the header, %s, or import with %v if it is data", r, headerAt(r.line), split, ifData)
 }
 
-// isNotRule reports whether a character cannot be in the line below a header, as in Markdown.
-func isNotRule(c rune) bool { return !strings.ContainsRune("-+: ", c) }
+// isRule reports whether the row is a line of dashes, as below a header in Markdown.
+func (r *row) isRule() bool {
+	return len(bytes.Trim(r.text, "-+: ")) == 0 && bytes.Contains(r.text, []byte("---"))
+}
 
 // isCoincidence reports whether a row that has the selected names is data all the same, like 2,ID,Boise below id,state,town.
 func (h *header) isCoincidence(r *row) bool {

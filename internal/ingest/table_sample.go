@@ -89,6 +89,25 @@ func (t *Table) detectLineEnds() {
 	})
 }
 
+// detectPadding looks for a space after every delimiter of the first records. Any other space is data, unless the header
+// or the layout says otherwise.
+func (t *Table) detectPadding() error {
+	if t.trimSpaces || t.layout.KeepSpaces {
+		return nil
+	}
+	rows := t.sample(t.delimiter, SampleRows, func(r *row) bool { return r.hasUnspaced })
+	rows = slices.DeleteFunc(rows, func(r sampleRow) bool { return r.isRemark() || (!r.hasSpaced && !r.hasUnspaced) })
+	if !isSpaced(rows) {
+		return nil
+	}
+	t.trimSpaces = t.header.line == 0 && len(rows) > 1 && t.delimiter != '\t'
+	if t.trimSpaces {
+		return nil
+	}
+	return Doubtf("the rows from line %d have a space after each delimiter; import with %v to ignore such spaces, or with %v if they are data",
+		rows[0].line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
+}
+
 // readDeclaration consumes and applies a line such as sep=; which spreadsheets put above a table.
 func (t *Table) readDeclaration() (found bool) {
 	start := t.lines.Number()

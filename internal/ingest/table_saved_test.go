@@ -42,19 +42,25 @@ func (s *savedTable) draw() (flags string, want []string) {
 	s.quotesAll = s.IntN(4) == 0
 	s.text.WriteString(s.pick("", "\ufeff"))
 	header := s.pick("", "key,value", "sku,price", ",price", "#sku,price", "item\ncode,price")
+	declared := "--header"
 	if header != "" && s.IntN(3) == 0 {
-		s.writeRow(strings.Split(s.pick("Prices", "Prices/", "Prices/March", "Prices, March/"), "/")...)
-		s.text.WriteString(s.pick("", s.ending, s.delimiter[:1]+s.ending))
+		title := s.pick("Prices", "Prices/", "Prices/March", "Prices, March/")
+		gap := s.pick("", s.ending, s.delimiter[:1]+s.ending)
+		s.writeRow(strings.Split(title, "/")...)
+		s.text.WriteString(gap)
+		if title == "Prices/March" && gap == "" { // --header would say that this row is the header.
+			declared = "--header-line 2"
+		}
 	}
 	if header != "" {
 		s.writeRow(strings.Split(header, ",")...)
-		flags = s.pick("", "--header", "--key-column 1", "--value-column 'price'")
+		flags = s.pick("", declared, "--key-column 1", "--value-column 'price'")
 	}
 	if header == "" {
 		flags = "--header=false"
 	}
 	if flags == "--key-column 1" {
-		flags += " --header"
+		flags += " " + declared
 	}
 	values := []string{"5", "1,5", "Leeds, UK 2", "a;1", "a|1", "3\" pipe", "\"1\"", "1\n2", "1\r2", "1\r\n2", "é1"}
 	s.Shuffle(len(values), func(i, j int) { values[i], values[j] = values[j], values[i] })

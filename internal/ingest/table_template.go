@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
-// This file reads a table whose keys come from a Template. The header names the fields.
+// This file builds keys from a Template, and values from whole rows. The header names the fields.
 
 // wholeRow is the value's column if the value is the whole row.
 const wholeRow = -1
@@ -19,10 +19,7 @@ const unnamedMember = `"":`
 
 // selectPlaceholders finds the template's fields and the value in the current row, which is the header.
 func (t *Table) selectPlaceholders() error {
-	header := make([]string, len(t.row.ends))
-	for i := range header {
-		header[i] = strings.Trim(string(t.row.field(i)), " \t\u00a0")
-	}
+	header := t.row.headings()
 	names := distinctNames(header)
 	selectable, err := numberFirsts(header, names, t.wantedNames())
 	if err != nil {
@@ -40,13 +37,25 @@ func (t *Table) selectPlaceholders() error {
 			return err
 		}
 	}
-	members := make([][]byte, len(names))
-	for i, name := range names {
-		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
-	}
 	needed := max(t.row.filled, valueAt+1)
-	t.columns = columns{needed: needed, written: len(names), value: valueAt, placeholders: placeholders, members: members}
+	t.columns = columns{needed: needed, written: len(names), value: valueAt, placeholders: placeholders, members: memberNames(names)}
 	return nil
+}
+
+// headings returns the fields of a header as they are stored in whole rows.
+func (r *row) headings() (names []string) {
+	for i := range r.ends {
+		names = append(names, strings.Trim(string(r.field(i)), " \t\u00a0"))
+	}
+	return names
+}
+
+// memberNames returns each name with a colon, as in a JSON object.
+func memberNames(names []string) (members [][]byte) {
+	for _, name := range names {
+		members = append(members, fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name))))
+	}
+	return members
 }
 
 // distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals another
@@ -110,27 +119,18 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 	return at, nil
 }
 
-// expandRecord sets t.record from the current row and the template.
-func (t *Table) expandRecord() (err error) {
+// expandKey returns the key that the template gives the current row.
+func (t *Table) expandKey() (_ []byte, err error) {
 	appendText := func(key, text []byte) []byte { return append(key, text...) }
 	t.key, err = t.template.Expand(Reuse(t.key), appendText, func(key []byte, placeholder int) ([]byte, error) {
 		return append(key, t.row.field(t.columns.placeholders[placeholder])...), nil
 	})
-	if err != nil {
-		return err
-	}
-	if t.columns.value != wholeRow {
-		t.record = Row{t.row.line, t.key, t.row.field(t.columns.value)}
-		return nil
-	}
-	err = t.encodeRow()
-	t.record = Row{t.row.line, t.key, t.object}
-	return err
+	return t.key, err
 }
 
-// encodeRow sets t.object to the current row as a JSON object of strings. It omits empty fields that have no name, which
+// encodeRow returns the current row as a JSON object of strings. It omits empty fields that have no name, which
 // spreadsheets add.
-func (t *Table) encodeRow() error {
+func (t *Table) encodeRow() ([]byte, error) {
 	object := append(Reuse(t.object), '{')
 	hasUnnamed := false
 	for column, member := range t.columns.members {
@@ -140,7 +140,7 @@ func (t *Table) encodeRow() error {
 				continue
 			}
 			if hasUnnamed {
-				return errors.New("several fields have no name in the header")
+				return nil, errors.New("several fields have no name in the header")
 			}
 			hasUnnamed = true
 		}
@@ -152,7 +152,6 @@ func (t *Table) encodeRow() error {
 		object = rawjson.AppendEscaped(object, text)
 		object = append(object, '"')
 	}
-	object = append(object, '}')
-	t.object = object
-	return nil
+	t.object = append(object, '}')
+	return t.object, nil
 }

@@ -96,7 +96,7 @@ func checkTables(t *testing.T, cases []tableCase) {
 type doubtCase struct {
 	in      string
 	flags   string
-	cause   string            // a part of the error
+	cause   string            // a part of the error, as in tableCase
 	options map[string]string // flags that the error must suggest, and what each gives, as in tableCase
 }
 
@@ -105,7 +105,7 @@ func checkDoubts(t *testing.T, cases []doubtCase) {
 	t.Helper()
 	for _, test := range cases {
 		got, err := ingesttest.Read(selectRows(t, iotest.DataErrReader(strings.NewReader(test.in)), test.flags))
-		if !ingest.IsDoubt(err) || got != "" || !strings.Contains(err.Error(), test.cause) {
+		if !ingest.IsDoubt(err) || got != "" || !matches(err.Error(), "..."+test.cause+"...") {
 			t.Errorf("%.200q %s: got %q and %v, want only a doubt with %q", test.in, test.flags, got, err, test.cause)
 			continue
 		}
@@ -132,12 +132,13 @@ func TestQuoteInsideAnUnquotedFieldIsLiteral(t *testing.T) {
 
 func TestLiteralQuotes(t *testing.T) {
 	t.Parallel()
-	const advice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
+	const advice = "; if no field of this file is quoted, import with --literal-quotes"
 	checkTables(t, []tableCase{
 		{"a1,\"x\ny\"", "--header=false", "1: a1=x\ny"},
 		{"a1\t\"x\ny\"\nb2\t2", "--header=false", "1: a1=x\ny / 3: b2=2"},
 		{"a0\t0\na1\t\"Blue\" again\nb2\t\"open", "--header=false", "1: a0=0 / 2! unexpected text after a closing quote" + advice + " / 3! missing closing quote" + advice},
-		{"a1,1\n\"b2,2\nc3,3\"", "--header=false", "1: a1=1 / 2! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows" + advice},
+		{"a1,1\n\"b2,2\nc3,3\"", "--header=false", "1: a1=1 / 2! expected 2 columns, found 1"},
+		{"key,value\n\"a\",\"1\"x", "", "2! unexpected text after a closing quote"},
 		{"\"a;1\n\"b;\"\"", "--header=false --delimiter ';' --literal-quotes", `1: "a=1 / 2: "b=""`},
 		{"\"a1\t1\n\"b2\t2", "--header=false --literal-quotes", `1: "a1=1 / 2: "b2=2`},
 		{"\"Title\n\"size\tid\n\"3\t1", "--key-template '{id}' --literal-quotes", `3: 1={"\"size":"\"3","id":"1"}`},
@@ -161,17 +162,17 @@ func TestSpacesAfterDelimiters(t *testing.T) {
 		{"\"id\", \"town\"\n\"1\", \"Ashby, Kent\"", "--key-template '{id}'", `2: 1={"id":"1","town":"Ashby, Kent"}`},
 		{"key | value\na   | 1\nb   | \" 2\" ", "", "2: a=1 / 3: b= 2"},
 		{"key,value\na, \nb,x y", "", "2: a= / 3: b=x y"},
+		{"1, a\n2, b\n3,", "", "1: 1=a / 2: 2=b / 3: 3="},
+		{"id, a,b\n 1, x,y", "--key-column 'id' --value-column 'a'", "2:  1= x"},
+		{"key,value\n" + strings.Repeat("a,1\n", ingest.SampleRows) + "b, \"y\"\nc,3", "",
+			strings.Repeat("...: a=1 / ", ingest.SampleRows) + "22! a quoted field has spaces outside its quotes / 23: c=3"},
 	})
 	checkDoubts(t, []doubtCase{
-		{"a1, 1\nb2, 2", "--header=false", "line 1 has a space before a field", map[string]string{
-			"--delimiter ', '": "1: a1=1 / 2: b2=2", "--delimiter ','": "1: a1= 1 / 2: b2= 2",
+		{"key,value\na, 1\nb, 2", "", "rows from line 2 have a space", map[string]string{
+			"--delimiter ', '": "2: a=1 / 3: b=2", "--delimiter ','": "2: a= 1 / 3: b= 2",
 		}},
-		{"key,value\na,1\nb, \"y\"", "", "line 3 has spaces around a quoted field", map[string]string{
-			"--delimiter ', '": "2: a=1 / 3: b=y", "--delimiter ',' --literal-quotes": `2: a=1 / 3: b= "y"`,
-		}},
-		{"id, a,b\n1, x,y", "--key-column 'id' --value-column 'a'", "line 2", map[string]string{
-			"--delimiter ', '": "2: 1=x", "--delimiter ','": "2: 1= x",
-		}},
+		{"key\tvalue\n1\t a", "", "line 2 have a space", map[string]string{"--delimiter 'tab '": "2: 1=a"}},
+		{"key,value\na,1\nb, \"y\"", "", "line 3 has spaces around a quoted field", map[string]string{"--delimiter ', '": "2: a=1 / 3: b=y"}},
 	})
 }
 
@@ -183,31 +184,22 @@ var everyLayout = []struct{ header, flags string }{
 	{"key,value\n", ""},
 	{"key,value\n", "--header"},
 	{"sep=,\nkey,value\n", ""},
+	{"n,word\n", ""},
 	{"n,word\n", "--header"},
 	{"n,word\n", "--header-line 1"},
 	{"n,word\n", "--key-column 'n' --value-column 'word'"},
 	{"n,word\n", "--key-template '{n}' --value-column 'word'"},
 }
 
-func TestSpacesAndRepeatsAreDoubtsInEveryLayout(t *testing.T) {
+func TestOddSpaceIsDataAndRepeatIsADoubtInEveryLayout(t *testing.T) {
 	t.Parallel()
 	for _, layout := range everyLayout {
-		checkDoubts(t, []doubtCase{
-			{layout.header + "1,a\n2, b", layout.flags, "has a space before a field", map[string]string{
-				"--delimiter ', '": "...: 1=a / ...: 2=b", "--delimiter ','": "...: 1=a / ...: 2= b",
-			}},
-			{layout.header + "1,a\n1,b", layout.flags, `would replace an earlier record with the key "1"`, map[string]string{
-				"--last-wins": "...: 1=a / ...: 1=b",
-			}},
-		})
+		checkTables(t, []tableCase{{layout.header + "1,a\n2, b", layout.flags, "...: 1=a / ...: 2= b"}})
+		checkDoubts(t, []doubtCase{{layout.header + "1,a\n1,b", layout.flags, `would replace an earlier record with the key "1"`, map[string]string{
+			"--last-wins": "...: 1=a / ...: 1=b",
+		}}})
 	}
-	checkDoubts(t, []doubtCase{
-		{"n,word\n1, a", "--key-template '{n}'", "line 2 has a space", map[string]string{"--delimiter ', '": `2: 1={"n":"1","word":"a"}`}},
-		{"n,a,b\n1,x,y\n1,x,z", "--key-template '{n}'", "line 3 would replace", nil},
-		{"id,n,note\n1,a, x\n2, b,y", "--key-column 'id' --value-column 'n'", "line 3 has a space", map[string]string{"--delimiter ', '": "2: 1=a / 3: 2=b"}},
-		{"key,value\n ci ,dog", "", "line 2 has a space", map[string]string{"--delimiter ', '": "2: ci=dog"}},
-		{"key\tvalue\n1\t a", "", "line 2 has a space", map[string]string{"--delimiter 'tab '": "2: 1=a"}},
-	})
+	checkDoubts(t, []doubtCase{{"n,a,b\n1,x,y\n1,x,z", "--key-template '{n}'", "line 3 would replace", nil}})
 }
 
 func TestFurtherFieldsDoNotMatterIfTheColumnsAreSelected(t *testing.T) {
@@ -225,13 +217,13 @@ func TestRaggedRows(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
 		{"id,a\n1,x,\n2,,,\"\"\n3,x,,y\n4,x, ", "--key-template '{id}'",
-			`2: 1={"id":"1","a":"x"} / 3: 2={"id":"2","a":""} / 4! expected 2 columns, found 4; ...--value-column / 5! expected 2 columns, found 3; ...`},
-		{"id,a,b\n1,x", "--key-template '{id}'", "2! expected 3 columns, found 2; if the missing fields are empty, import with --short-rows"},
+			`2: 1={"id":"1","a":"x"} / 3: 2={"id":"2","a":""} / 4! expected 2 columns, found 4 / 5! expected 2 columns, found 3`},
+		{"id,a,b\n1,x", "--key-template '{id}'", "2! expected 3 columns, found 2"},
 		{"a,id,b\nx,1\ny\n,\nx,2,y,z", "--key-template '{id}' --short-rows",
-			`2: 1={"a":"x","id":"1","b":""} / 3! field "id" is empty, but the key needs it / 5! expected 3 columns, found 4; ...`},
-		{"key,value\na,1\nb\n\"c\"", "--short-rows", "2: a=1 / 3: b= / 4: c="},
+			`2: 1={"a":"x","id":"1","b":""} / 3! field "id" is empty, but the key needs it / 5! expected 3 columns, found 4`},
+		{"key,value\na,1\nb\n\"c\"\n# note", "--short-rows", "2: a=1 / 3: b= / 4: c= / 5! expected 2 columns, found 1"},
 		{"a 1\nb 2", "--header=false --short-rows", "error: found no delimiter..."},
-		{"a1,1\nb2,2,x", "--header=false", "1: a1=1 / 2! expected 2 columns, found 3; to drop the further fields, import with --key-column 1 --value-column 2"},
+		{"a1,1\nb2,2,x", "--header=false", "1: a1=1 / 2! expected 2 columns, found 3"},
 	})
 }
 
@@ -259,7 +251,7 @@ func TestNoColumnIsDroppedUnlessTheValueIsSelected(t *testing.T) {
 		{"key,value,ttl\na,1,\nb,2,60", "", `line 3 has data in column "ttl"`, map[string]string{"--value-column 2": "2: a=1 / 3: b=2"}},
 		{",key,value\n7,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
 		{"id,value,unit\n1,5,kg", "--key-column 'id'", `"unit"`, map[string]string{"--value-column 2": "2: 1=5"}},
-		{"a1,1,\nb2,2,x", "--header=false", "found 3 columns; select two with --key-column and --value-column", nil},
+		{"a1,1,\nb2,2,x", "--header=false", "found 3 columns; select the key", nil},
 	})
 }
 

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"bytes"
 	"regexp"
 	"slices"
 )
@@ -11,6 +10,8 @@ import (
 // remark matches the start of a comment that cannot be a key such as #ff0000.
 var remark = regexp.MustCompile(`^#+(\s|$)`)
 
+func (r *row) isRemark() bool { return remark.Match(r.field(0)) }
+
 // mayBeTitle reports whether the row could be a title or comment.
 func (r *row) mayBeTitle() bool { return r.cells() < 2 || r.isComment }
 
@@ -19,37 +20,13 @@ func firstOfTable(rows []sampleRow) int {
 	return max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return !r.mayBeTitle() }))
 }
 
-// isAboveDigits reports whether the first row has no digit, and a name above a column of which all fields have one. It
-// needs two such fields, and ignores empty ones.
-func isAboveDigits(rows []sampleRow) bool {
-	if rows[0].filled < 2 || rows[0].hasDigits() {
-		return false
-	}
-	for column, name := range rows[0].names() {
-		withDigits := 0
-		others := 0
-		for _, r := range rows[1:] {
-			switch field := r.name(column); {
-			case bytes.ContainsAny(field, digits):
-				withDigits++
-			case len(field) > 0:
-				others++
-			}
-		}
-		if name != "" && withDigits >= 2 && others == 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // tableAbove returns the first row of a table above a header, with any delimiter, or nil. Two rows of the header's
 // width are a table, and so are three of another width.
 func (t *Table) tableAbove(header *sampleRow) *sampleRow {
 	for _, delimiter := range append([]byte{t.delimiter}, Delimiters...) {
 		byWidth := map[int][]sampleRow{}
 		for _, r := range t.sample(delimiter, SampleRows, func(r *row) bool { return r.line >= header.line }) {
-			if r.line >= header.line || r.cells() < 2 || remark.Match(r.field(0)) {
+			if r.line >= header.line || r.cells() < 2 || r.isRemark() {
 				continue
 			}
 			byWidth[r.filled] = append(byWidth[r.filled], r)
@@ -61,29 +38,19 @@ func (t *Table) tableAbove(header *sampleRow) *sampleRow {
 	return nil
 }
 
-// laterHeader returns a row that may be the header instead of the first, or nil.
-func laterHeader(rows []sampleRow) *sampleRow {
-	if len(rows) < 2 {
+// laterHeader returns the row that may be the header, if the first is written like a title. Otherwise it returns nil.
+func laterHeader(rows []sampleRow, key int) *sampleRow {
+	if len(rows) < 2 || isData(rows[1:], key) {
 		return nil
 	}
 	first := &rows[0]
 	second := &rows[1]
 	// A spreadsheet pads a title with empty fields. In a header, only the first name is commonly missing.
 	isPadded := first.cells() < 2 && (first.filled < 2 || second.filled > 2)
-	isRemark := first.isComment && first.isSpaced()
-	isSetOff := second.isApart && (len(rows) == 2 || !rows[2].isApart)
-	isTitleAboveNames := first.mayBeTitle() && countNumbers(second.names()) == 0
-	if isPadded || isRemark || isTitleAboveNames {
+	isSentence := first.isComment && first.isSpaced()
+	isSetOff := first.mayBeTitle() || first.filled < second.filled || second.isApart
+	if isPadded || isSentence || (isSetOff && isHeader(rows[1:], key)) {
 		return &rows[1+firstOfTable(rows[1:])]
-	}
-	if isSetOff && !second.hasDigits() {
-		return second
-	}
-	for i := 1; i < len(rows); i++ {
-		mayStartTable := rows[i].isApart || i == 1
-		if mayStartTable && isAboveDigits(rows[i:]) {
-			return &rows[i]
-		}
 	}
 	return nil
 }

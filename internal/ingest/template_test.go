@@ -38,7 +38,7 @@ func TestTemplateBuildsKeysOfRows(t *testing.T) {
 		{template: "{id}", in: "id,a\n1,2\n\ufeffb,id\n3,4", want: `2: 1={"id":"1","a":"2"} J` + "\n" + `4: 4={"b":"3","id":"4"} J`},
 		{template: "{id}", in: ",id,\n0,1,\n,2,\n0,3,x", want: `2: 1={"":"0","id":"1"} J` + "\n" + `3: 2={"id":"2"} J` + "\n4! several fields have no name in the header"},
 		{template: "u/{id}", value: "a", in: "id,a\n,1\n2\n3,4,5\n6,7",
-			want: "2! field \"id\" is empty, but the key needs it\n3! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows\n4: u/3=4\n5: u/6=7"},
+			want: "2! field \"id\" is empty, but the key needs it\n3! expected 2 columns, found 1\n4: u/3=4\n5: u/6=7"},
 		{template: "{id}", in: ""},
 		{template: "{id}", in: "a,b\n1,2", wantErr: `no column "id"`},
 		{template: "{1}", in: "id,name\n1,Ada\n2,Bob", wantErr: `no column "1"`},

@@ -38,9 +38,13 @@ func (c *kindChecker) check() error {
 	if !c.text {
 		return nil
 	}
-	if kind := filekind.Detect(c.lines, ""); kind != nil {
-		return validate.Errorf(client.ErrMediaType,
-			"the input looks like %s; %s, or add ?verbatim=true to import the lines as they are", kind.Name, kind.Advice)
+	switch kind := filekind.Detect(c.lines, ""); kind {
+	case nil:
+		return nil
+	case filekind.CSV, filekind.TSV:
+		return validate.Errorf(client.ErrMediaType, "the input looks like %s; send it with the Content-Type text/csv, "+
+			"and with ?header=true if its first row is a header, or ?header=false if it is data", kind.Name)
+	default:
+		return validate.Errorf(client.ErrMediaType, "the input looks like %s; %s", kind.Name, kind.Advice)
 	}
-	return nil
 }

@@ -26,7 +26,7 @@ type jsonParser struct {
 	service *service.Service
 	reserve func(bytes int) error
 	db      namespace.ID                      // the default database
-	onlyDB  bool                              // a record must not name another
+	onlyDB  *ingest.DatabaseCheck             // nil if a record may name another
 	started bool                              // the first lines were checked for that
 	members [len(ingest.RecordMembers)][]byte // field values in the order of ingest.RecordMembers; nil if absent
 	space   []byte                            // scratch buffer for unescaped and base64-decoded strings
@@ -44,9 +44,9 @@ var (
 )
 
 func (p *jsonParser) Next(rec *node.Record) error {
-	if p.onlyDB && !p.started {
+	if p.onlyDB != nil && !p.started {
 		p.started = true
-		if err := ingest.CheckFirstDatabases(p.lines, int(p.db)); err != nil {
+		if err := p.onlyDB.AddAhead(p.lines); err != nil {
 			return err
 		}
 	}
@@ -72,8 +72,10 @@ func (p *jsonParser) Next(rec *node.Record) error {
 		if err != nil {
 			return ingest.BadLine(err)
 		}
-		if p.onlyDB && db != p.db {
-			return ingest.Doubtf("%w", &ingest.DatabaseError{Named: int(db), Selected: int(p.db)})
+		if p.onlyDB != nil {
+			if err := p.onlyDB.Add(line); err != nil {
+				return err
+			}
 		}
 		return accept(rec, p.service, db)
 	}

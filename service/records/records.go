@@ -31,12 +31,14 @@ type Options struct {
 	Layout client.CSVLayout
 	// DB is the database for records that do not name one.
 	DB namespace.ID
-	// OnlyDB makes a record that names another database a doubt.
+	// OnlyDB makes a record that names another database a doubt, and also records of which only some name DB.
 	OnlyDB bool
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
 	// TryReserve takes memory to find the repeated keys of a table, unless that is short. It may be nil.
 	TryReserve func(bytes int) bool
+	// ReportHeader is called by Next if it skips a first row that lacks the selected names. It may be nil.
+	ReportHeader func(header string)
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
 	ID string
@@ -67,11 +69,17 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 		// Every byte may be a quote, which is written twice.
 		rows := lines(2*longest + len("\"\",\"\"\r\n"))
 		table := ingest.NewTable(rows, ingest.Layout(opts.Layout), opts.TryReserve)
+		if opts.ReportHeader != nil {
+			table.ReportHeader = opts.ReportHeader
+		}
 		return &kindChecker{Parser: &rowParser{table.Next, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
-		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, onlyDB: opts.OnlyDB, dry: opts.DryRun}
+		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, dry: opts.DryRun}
+		if opts.OnlyDB {
+			objects.onlyDB = &ingest.DatabaseCheck{Selected: int(opts.DB)}
+		}
 		return &partsParser{jsonParser: objects, id: opts.ID}, nil
 	}
 	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
@@ -120,6 +128,9 @@ func (p *rowParser) Next(rec *node.Record) error {
 	rec.Key = row.Key
 	rec.Value = row.Value
 	rec.ContentType = service.TextType
+	if row.IsJSON {
+		rec.ContentType = "application/json"
+	}
 	if err != nil {
 		return err
 	}

@@ -85,8 +85,8 @@ func TestParsers(t *testing.T) {
 	t.Parallel()
 	const text, binary, mark = " text/plain; charset=utf-8", " application/octet-stream", charset.Mark
 	const outside = "want a time after 1970-01-01T00:00:00Z and before the year 10000 in UTC"
-	const short = "expected 2 columns, found 1; if the missing fields are empty, import with --short-rows"
-	const wide = "expected 2 columns, found 3; to drop the further fields, import with --key-column 1 --value-column 2"
+	const short = "expected 2 columns, found 1"
+	const wide = "expected 2 columns, found 3"
 	long := strings.Repeat("v", 300<<10)
 	for name, test := range map[string]struct {
 		format client.Format

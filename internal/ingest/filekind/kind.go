@@ -101,15 +101,6 @@ var kinds = []Kind{
 // Detect returns the kind that the input may be, or nil if it is text. name is the file's, or "". It consumes no line,
 // and leaves read errors for the next read to report.
 func Detect(l *ingest.Lines, name string) *Kind {
-	kind, best := detectByLines(l, name)
-	if best < likely && mayBeTable(l) {
-		return &tableKind
-	}
-	return kind
-}
-
-// detectByLines returns the most likely of kinds, or nil.
-func detectByLines(l *ingest.Lines, name string) (*Kind, verdict) {
 	candidates := make([]*evidence, len(kinds))
 	for i := range kinds {
 		candidates[i] = &evidence{kind: &kinds[i], named: kinds[i].suggestedBy(name)}
@@ -125,10 +116,13 @@ func detectByLines(l *ingest.Lines, name string) (*Kind, verdict) {
 		}
 	}
 	best := slices.MaxFunc(candidates, func(a, b *evidence) int { return cmp.Compare(a.verdict(), b.verdict()) })
-	if best.verdict() == unlikely {
-		return nil, unlikely
+	switch best.verdict() {
+	case unlikely:
+		return detectTable(l)
+	case possible:
+		return cmp.Or(detectTable(l), best.kind)
 	}
-	return best.kind, best.verdict()
+	return best.kind
 }
 
 // suggestedBy reports whether a file name has one of the kind's extensions, as in app.yaml or .env.local.

@@ -3,6 +3,7 @@ package filekind
 import (
 	"encoding/csv"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
@@ -12,40 +13,53 @@ import (
 //
 //   - It may be one if most rows are delimited, and a key would contain a delimiter or a row is not valid as text. Such
 //     a row has no space, or its key would contain the quote of a field.
-//   - Delimiters are common in values. They count only if the rows have the same number of them and the first
+//   - Text with a tab in most rows is a table too, unless its first row is evidently a record of two columns.
+//   - Other delimiters are common in values. They count only if the rows have the same number of them and the first
 //     words are not all typical keys. They never make detection wait for more input.
 
-var tableKind = Kind{Name: "CSV", Advice: "use --format csv (or a .csv name, or the Content-Type text/csv)"}
+// Kinds of tables. The command reads TSV without a flag.
+var (
+	CSV = &Kind{Name: "CSV", Advice: "use --format csv"}
+	TSV = &Kind{Name: "a table with tabs", Advice: CSV.Advice}
+)
 
 var (
 	// openField matches a line that ends within a quoted field.
 	openField = regexp.MustCompile(`(^|[,;|])"([^"]|"")*$`)
 	// typicalText matches a line with a key such as user:1 or app.port, or with a value in brackets.
 	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
-	// idTable matches the first two rows of TSV such as database clients print: a header, and a key with a digit.
-	idTable = regexp.MustCompile(`^((?i:(\w+_)?(id|uuid|sku))|\w+Id)\t[^\d\n]+\n[^\s\d]*\d\S*\t`)
 )
 
-// isTableHeader reports whether a line names the columns key and value, or declares a delimiter.
-func isTableHeader(line string) bool {
-	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
-	switch strings.ReplaceAll(line, `"`, "") {
-	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
-		return true
+// detectTable returns CSV, TSV or nil. It consumes no line.
+func detectTable(l *ingest.Lines) *Kind {
+	rows := firstRows(l)
+	isDelimiter := func(delimiter rune) bool { return areDelimited(rows, delimiter) }
+	switch {
+	case isTSV(rows):
+		return TSV
+	case strings.ContainsFunc(ingest.Delimiters, isDelimiter):
+		return CSV
 	}
-	return false
+	return nil
 }
 
-// mayBeTable reports whether the input could be a table. It consumes no line.
-func mayBeTable(l *ingest.Lines) bool {
-	rows := firstRows(l)
-	if len(rows) > 0 && isTableHeader(rows[0]) {
-		return true
+// isTSV reports whether the rows need the rules of a table with tabs. Only titles and a last row may be text without a tab.
+func isTSV(rows []string) bool {
+	lacksTab := func(row string) bool { return !strings.Contains(row, "\t") }
+	table := slices.DeleteFunc(slices.Clone(rows), lacksTab)
+	if 2*len(table) <= len(rows) {
+		return false
 	}
-	if len(rows) > 1 && idTable.MatchString(rows[0]+"\n"+rows[1]) {
-		return true
+	isText := func(row string) bool { return lacksTab(row) && strings.Contains(row, " ") }
+	if slices.ContainsFunc(rows[slices.Index(rows, table[0]):len(rows)-1], isText) {
+		return false
 	}
-	return strings.ContainsFunc(ingest.Delimiters, func(delimiter rune) bool { return areDelimited(rows, delimiter) })
+	first, value, _ := strings.Cut(table[0], "\t")
+	next := ""
+	if len(table) > 1 {
+		next, _, _ = strings.Cut(table[1], "\t")
+	}
+	return !lacksTab(value) || !ingest.AreKeys([]byte(first), []byte(next))
 }
 
 // firstRows returns a sample without blank lines and comments. The lines of a quoted field are joined.
@@ -73,7 +87,9 @@ func firstRows(l *ingest.Lines) (rows []string) {
 			rows = append(rows, row.String())
 			row.Reset()
 		}
-		if len(rows) == ingest.SampleRows || (!wait && !l.Ready()) {
+		mayStartTSV := len(rows) == 1 && strings.Contains(rows[0], "\t")
+		needsMore := wait || mayStartTSV || isTSV(rows)
+		if len(rows) == ingest.SampleRows || (!needsMore && !l.Ready()) {
 			break
 		}
 	}

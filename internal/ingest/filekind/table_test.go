@@ -14,12 +14,12 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 		"CSV": {
 			`"Ada Lovelace","1815"`,
 			"\ufeff\"Ada Lovelace\"; \"1815\"\r\n",
-			"\"Ada Lovelace\"\t\"1815\"\n",
 			"user:1,\"Lovelace, Ada\"\n",
 			"id,name\n1,Ada Lovelace\n",
 			"# people\nname|born\n\nAda Lovelace|1815\n",
 			"sep=;\nAda Lovelace;1,5\n",
 			"Ada Lovelace,1815\nPlato,-428\n",
+			"key, value\nAda Lovelace, 1815\n",
 			"1,\"one line\nand another\"\n2,b c\n",
 			"All people\n\"Ada Lovelace\",1815\n\"Alan Kay\",1940\n",
 			"user:1,Ada Lovelace\nuser:2,Alan Turing\n",
@@ -31,10 +31,17 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"All people\nname,born\nAda Lovelace,1815\n",
 			"All people\nAda Lovelace,1815\nAlan Kay,1940\nAlan Turing,1912\n",
 			"52.5,13.4 Berlin\n48.9,2.4 Paris\n",
+		},
+		TSV.Name: {
+			"\"Ada Lovelace\"\t\"1815\"\n",
 			"Key\tValue\na\t1\n",
-			"user_id\tname\n1\tAda\n",
+			"email\tname\nada@example.org\tAda\n",
+			"All people\nuser_id\tname\n1\tAda\n2\tBob\n(2 rows)\n",
+			"1\tAda\t1815\n",
 		},
 		"text": {
+			"user:1\t\"Ada\"\nuser:2\tBob\n",
+			"a\t1\nb 2\nc\t3\n",
 			"greeting hello, world\n",
 			"tags a,b\nname Ada\n",
 			"user:1 Lovelace,Ada\nuser:2 Kay,Alan\n",
@@ -42,11 +49,6 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"a {\"x\":1,\"y\":2}\n",
 			"a \"x\",\"y\"\n",
 			"\"a\" 1\n",
-			"name\tAda\n",
-			"id\t7\n",
-			"client_id\tmyapp\nclient_secret\ts3cret\n",
-			"id\tIndonesian\nit\tItalian\n",
-			"Paris,France\t1\nRome,Italy\t2\n",
 			"a 1\nb,2\nc 3\n",
 		},
 	} {
@@ -62,9 +64,9 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 	}
 }
 
-func TestDetectionWaitsOnlyAfterADelimiterInAKey(t *testing.T) {
+func TestDetectionWaitsOnlyForWhatMayBeATable(t *testing.T) {
 	t.Parallel()
-	for line, want := range map[string]bool{"sensor 1,2\n": false, "sensor 1,\"2\n": false, "1,Ada Lovelace\n": true} {
+	for line, want := range map[string]bool{"sensor 1,2\n": false, "sensor 1,\"2\n": false, "1\ta\n2\tb\n": false, "1,Ada Lovelace\n": true, "a\t1\n": true} {
 		rest := strings.NewReader("2,Plato\n")
 		Detect(ingest.NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20), "")
 		if waited := rest.Len() == 0; waited != want {

@@ -26,7 +26,7 @@ type Consent struct {
 
 // RefuseDoubts makes Read fail with [ingest.Doubtf] at a loss that lacks consent. It must be called before the first Read.
 func (c *Converter) RefuseDoubts(consent Consent) {
-	c.doubts = &doubts{Consent: consent, repeats: ingest.NewRepeats()}
+	c.doubts = &doubts{Consent: consent, repeats: ingest.NewRepeats(nil)}
 }
 
 // doubts is what a Converter remembers to find losses.

@@ -27,7 +27,7 @@ type objectLines struct {
 	object  object
 }
 
-func (l *objectLines) next(r *ingest.Record) error {
+func (l *objectLines) next(r *ingest.Row) error {
 	line, err := l.lines.Line()
 	for err == nil && ingest.Blank(line) {
 		line, err = l.lines.Line()
@@ -47,7 +47,7 @@ func (l *objectLines) next(r *ingest.Record) error {
 }
 
 // checkRepeat returns a doubt if a record has the key of an earlier one, and another value.
-func (l *objectLines) checkRepeat(r *ingest.Record) error {
+func (l *objectLines) checkRepeat(r *ingest.Row) error {
 	if l.repeats == nil {
 		return nil
 	}
@@ -59,11 +59,11 @@ func (l *objectLines) checkRepeat(r *ingest.Record) error {
 		return nil
 	}
 	return ingest.Doubtf("record %d would replace an earlier record with the key %.100q; import with --last-wins to keep only "+
-		"the last of each key, or build a unique key with --key-template", r.Line, key)
+		"the last of each key, or select a key that is unique", r.Line, key)
 }
 
 // convert fills r from one object. It passes strings on undecoded, so that the node sees any invalid escape.
-func (l *objectLines) convert(line []byte, r *ingest.Record) (err error) {
+func (l *objectLines) convert(line []byte, r *ingest.Row) (err error) {
 	if !utf8.Valid(line) {
 		return errors.New("the record is not UTF-8; save the file as UTF-8")
 	}
@@ -105,7 +105,7 @@ func Select(input io.Reader, shape *Shape, fields Fields, c Consent) *ingest.Sel
 	objects := &objectLines{lines: ingest.NewLines(shape.Lines(input, ingest.MaxRecordBytes), nil, ingest.MaxRecordBytes), fields: fields}
 	objects.isExport = shape.Sample.StartsWithRecord() && !c.SkipUnsupported
 	if !c.LastWins {
-		objects.repeats = ingest.NewRepeats()
+		objects.repeats = ingest.NewRepeats(nil)
 	}
 	return ingest.NewSelection(objects.lines, objects.next)
 }

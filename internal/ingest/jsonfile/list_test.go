@@ -115,7 +115,7 @@ func describeShape(in, path string) {
 	shape.MainList()
 	shape.Lists()
 	if len(shape.Sample) > 0 {
-		shape.Sample.Fields()
+		shape.Sample.Paths()
 	}
 }
 

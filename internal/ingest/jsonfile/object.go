@@ -94,6 +94,18 @@ func (o object) withoutReplaced() (last object) {
 	return last
 }
 
+// paths returns the names of the fields. For an object, it has the paths of its fields instead, up to depth objects deep.
+func (o object) paths(prefix string, depth int) (paths []string) {
+	for _, f := range o {
+		if inner := parseObject(nil, f.value); len(inner) > 0 && depth > 1 {
+			paths = append(paths, inner.paths(prefix+string(f.name)+".", depth-1)...)
+		} else {
+			paths = append(paths, prefix+string(f.name))
+		}
+	}
+	return paths
+}
+
 // anyCase returns the value of the first field that has one of the names in any letter case, or nil.
 func (o object) anyCase(names ...string) json.RawMessage {
 	for _, f := range o {
@@ -114,11 +126,7 @@ func (o object) describe() string {
 	if len(o) == 0 {
 		return "no fields"
 	}
-	var names []string
-	for _, f := range o {
-		names = append(names, string(f.name))
-	}
-	return ingest.QuoteNames(names)
+	return ingest.QuoteNames(o.paths("", 1))
 }
 
 // appendKey appends the object's key as the content of a JSON string. A number keeps its spelling. Strings stay

@@ -74,7 +74,7 @@ func (o *opening) isEnough(opts ShapeOptions) bool {
 	first := o.sample[0]
 	switch {
 	case opts.AnyObjects:
-		mayBeWrapper := len(o.sample) == 1 && (o.ends[0] > shortObject || first.mainList().IsFull()) // A wrapper is the only object.
+		mayBeWrapper := len(o.sample) == 1 && (o.ends[0] > shortObject || first.mainList().Sample.IsFull()) // A wrapper is the only object.
 		return o.sample.IsFull() || (opts.Slow && !mayBeWrapper)
 	case first.isRecord(), first.isEtcdResponse(), first.isConsulEntry() && o.startsWith('['):
 		return true

@@ -92,42 +92,32 @@ func (o object) hasMetadata() bool {
 	return o.has("key_b64", "value_b64", "content_type", "expires", "ttl", "db", "elements")
 }
 
-// Fields lists the fields of the first object, which must exist.
-func (s Sample) Fields() string {
-	if len(s[0]) == 0 {
-		return s[0].describe()
-	}
-	return "the fields " + s[0].describe()
-}
+// Paths returns the paths of the fields of the first object, which must exist.
+func (s Sample) Paths() []string { return s[0].paths("", maxListDepth) }
 
 // IsFull reports whether the list may have more objects than the sample.
 func (s Sample) IsFull() bool { return len(s) == sampleObjects }
 
-// MayBeEncoded reports whether the objects have a key and a value that is valid base64, like those of other stores.
+// MayBeEncoded reports whether the objects have only a key and a value that is valid base64, like those of other stores.
 func (s Sample) MayBeEncoded() bool {
-	return s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && s.isBase64("value")
+	return len(s[0]) == 2 && s[0].only("key", "value") && s.isBase64("value")
 }
 
-// Fits reports whether a template gives the first object a key.
-func (s Sample) Fits(t *ingest.Template) bool {
-	_, err := s[0].appendKey(nil, t)
-	return err == nil
-}
-
-// RepeatsFields reports whether later objects repeat most fields of earlier ones, as the rows of a table do.
-func (s Sample) RepeatsFields() bool {
-	later := map[string]bool{}
-	var earlier, repeated int
-	for i := len(s) - 1; i > 0; i-- {
-		for _, f := range s[i] {
-			later[string(f.name)] = true
-		}
-		for _, f := range s[i-1] {
-			earlier++
-			if later[string(f.name)] {
-				repeated++
-			}
+// Identifies reports whether a template gives each object a key of its own.
+func (s Sample) Identifies(t *ingest.Template) bool {
+	keys := map[string]bool{}
+	for _, o := range s {
+		if key, err := o.appendKey(nil, t); err == nil {
+			keys[string(key)] = true
 		}
 	}
-	return 2*repeated > earlier
+	return len(keys) == len(s)
+}
+
+// RepeatsFields reports whether a later object has all fields of the first, as the rows of a table do.
+func (s Sample) RepeatsFields() bool {
+	hasAll := func(later object) bool {
+		return !slices.ContainsFunc(s[0], func(f field) bool { return !later.has(string(f.name)) })
+	}
+	return len(s) > 1 && len(s[0]) > 0 && slices.ContainsFunc(s[1:], hasAll)
 }

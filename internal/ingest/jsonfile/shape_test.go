@@ -99,8 +99,8 @@ func TestDetectShapeReadsOnlyTheStartOfALargeObject(t *testing.T) {
 	element := `{"id":1,"text":"` + strings.Repeat("x", 1<<20) + `"},`
 	input := strings.NewReader(`{"data":[` + strings.Repeat(element, 20))
 	shape, _ := DetectShape(input, ShapeOptions{AnyObjects: true})
-	if input.Len() == 0 || shape.Framing != InStream || shape.MainList() == nil {
-		t.Errorf("%d bytes are left, the framing is %d, and a list was seen: %t", input.Len(), shape.Framing, shape.MainList() != nil)
+	if input.Len() == 0 || shape.Framing != InStream || shape.MainList().Path == "" {
+		t.Errorf("%d bytes are left, the framing is %d, and a list was seen: %t", input.Len(), shape.Framing, shape.MainList().Path != "")
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // This file finds and reads the lists inside a wrapper, such as GeoJSON or the reply of an API.
 
 const (
-	// maxListDepth is how many objects deep lists are looked for, to name them in a message.
+	// maxListDepth is how many objects deep lists and fields are looked for, to name them in a message.
 	maxListDepth = 8
 	// maxDepth is the deepest nesting that encoding/json decodes.
 	maxDepth = 10000
@@ -22,39 +22,37 @@ const (
 // ErrNoList is the error for a wrapper that lacks the selected list.
 var ErrNoList = errors.New("found no list")
 
-// list is an array of objects inside another object.
-type list struct {
-	path   string
-	sample Sample
+// List is an array of objects inside another object.
+type List struct {
+	Path   string
+	Sample Sample
 }
 
-// Lists returns the paths of the lists that were seen in the input's first object.
-func (s *Shape) Lists() (paths []string) {
-	for _, l := range s.outer.lists("", 0, maxListDepth) {
-		paths = append(paths, l.path)
-	}
-	return paths
-}
+// Lists returns the lists that were seen in the input's first object.
+func (s *Shape) Lists() []List { return s.outer.lists("", 0, maxListDepth) }
 
-// MainList returns a sample of the list that is most of the input's first object, or nil if there is none.
-func (s *Shape) MainList() Sample { return s.outer.mainList() }
+// Paths returns the paths of the fields that were seen in the input's first object.
+func (s *Shape) Paths() []string { return Sample{s.outer}.Paths() }
 
-func (o object) mainList() Sample {
+// MainList returns the list that is most of the input's first object. Its Sample is empty if there is none.
+func (s *Shape) MainList() List { return s.outer.mainList() }
+
+func (o object) mainList() List {
 	if lists := o.lists("", o.size()/2, maxListDepth); len(lists) > 0 {
-		return lists[0].sample
+		return lists[0]
 	}
-	return nil
+	return List{}
 }
 
 // lists returns the lists of more than minBytes, up to depth objects deep. Their paths start with prefix.
-func (o object) lists(prefix string, minBytes, depth int) (found []list) {
+func (o object) lists(prefix string, minBytes, depth int) (found []List) {
 	for _, f := range o {
 		if len(f.value) <= minBytes {
 			continue
 		}
 		path := prefix + string(f.name)
 		if sample := sampleArray(f.value); len(sample) > 0 {
-			found = append(found, list{path, sample})
+			found = append(found, List{path, sample})
 		} else if depth > 1 {
 			found = append(found, parseObject(nil, f.value).lists(path+".", minBytes, depth-1)...)
 		}

@@ -3,7 +3,6 @@ package jsonfile
 import (
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -53,8 +52,8 @@ func TestOnlyEachObjectInAWrapperIsLimited(t *testing.T) {
 func TestShapeNamesListsEvenIfTheInputIsCutOff(t *testing.T) {
 	t.Parallel()
 	shape, _ := DetectShape(strings.NewReader(`{"tags":["a"],"links":[{"a":"]"}],"hits":{"hits":[{"_id":1},{"_id":2},{"_id":3},{"_id":4},{"_id`), ShapeOptions{})
-	paths := shape.Lists()
-	if !slices.Equal(paths, []string{"links", "hits.hits"}) || shape.MainList() == nil {
-		t.Errorf("lists %q, mostly a list: %t", paths, shape.MainList() != nil)
+	lists := shape.Lists()
+	if len(lists) != 2 || lists[0].Path != "links" || shape.MainList().Path != "hits.hits" {
+		t.Errorf("got %d lists, and the main one at %q", len(lists), shape.MainList().Path)
 	}
 }
