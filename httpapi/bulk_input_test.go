@@ -69,6 +69,7 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 		{"text/plain", "*2\r\n$3\r\nDEL\r\n$1\r\na\r\n", "redis-cli --pipe"},
 		{"text/plain", "1,Ada Lovelace\n2,Alan Kay\n", "CSV"},
 		{"text/plain", `{"key": "a", "value": "1"}`, "JSON"},
+		{"text/plain", "email\tname\nada@example.org\tAda\n", "a table with tabs"},
 		{"text/plain", "\x1f\x8b\x08\x00\nstored block\n", "gzip"},
 		{"text/csv", "\x1f\x8b\x08\x00\nstored,block\n", "gzip"},
 	} {
@@ -94,7 +95,7 @@ func TestBulkRefusesInputThatMayBeMisread(t *testing.T) {
 		{"text/csv", "name,price\napple,3\n", "may be a header"},
 		{"text/csv", "key,value,ttl\na,1,\nb,2,60\n", "neither the key nor the value"},
 		{"text/csv", "a|Leeds, UK\n", "several delimiters"},
-		{"text/plain", "a\t1\nb\t2\t3\n", "second tab"},
+		{"text/plain", "1\ta\n2\tb\t3\n", "second tab"},
 	} {
 		f := newFake(t)
 		w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", test.body, "Content-Type: "+test.contentType)
@@ -132,6 +133,18 @@ func importInto(t *testing.T, f *fake, options client.Options, format client.For
 	}
 	defer c.Close()
 	return c.Import(t.Context(), format, strings.NewReader(input), nil, opts...)
+}
+
+func TestExportOfAllDatabasesIsNotMergedIntoOne(t *testing.T) {
+	t.Parallel()
+	const zero, five = `{"key":"a","value":"0"}` + "\n", `{"key":"a","db":5,"value":"5"}` + "\n"
+	for _, input := range []string{zero + five, five + zero} {
+		f := newFake(t)
+		_, err := importInto(t, f, client.Options{DB: 5}, client.NDJSON, input)
+		if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), "merged with database 0") || len(f.Live()) > 0 {
+			t.Errorf("%q: got %v and the keys %q", input, err, storedPairs(f))
+		}
+	}
 }
 
 func TestImportStopsAtARecordOfAnotherDatabase(t *testing.T) {

@@ -49,6 +49,19 @@ func TestDoubtAboutATableNamesItsChoiceInTheTermsOfTheCaller(t *testing.T) {
 	}
 }
 
+func TestTotalsNameASkippedHeader(t *testing.T) {
+	t.Parallel()
+	const table, header = "id,name\n1,Ada\n2,Bob\n", `line 1 ("id", "name")`
+	f := newFake(t)
+	reply := ask(f.serve(t, Config{}), "POST", "/v1/bulk", table, "Content-Type: text/csv").Body.String()
+	if !strings.Contains(reply, fmt.Sprintf(`"skipped_header":%q`, header)) || storedPairs(f) != "1=Ada;2=Bob;" {
+		t.Errorf("got %s and the keys %q", reply, storedPairs(f))
+	}
+	if totals, err := importInto(t, f, client.Options{}, client.CSV, table); err != nil || totals.SkippedHeader != header {
+		t.Errorf("got %+v and %v", totals, err)
+	}
+}
+
 func TestClientRefusesAnArchiveAsATable(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)

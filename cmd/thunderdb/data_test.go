@@ -200,7 +200,7 @@ func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
 		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `its flags 1 cannot be stored; remove that field`,
 		`{"a":1,"a":2}`: `remove one of them`,
 		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `a whole list.*convert the file to NDJSON`,
-		"a\t1\nb\t2\t3\n": `second tab.*convert the file to NDJSON`,
+		"1\ta\n2\tb\t3\n": `second tab.*convert the file to NDJSON`,
 	} {
 		expectRefusal(t, pattern, "--store", "memory", "--data", writeDataFile(t, "seed", content))
 	}

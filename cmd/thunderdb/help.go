@@ -15,7 +15,7 @@ const (
 	// helpColumns is the width of the help, which is that of a standard terminal.
 	helpColumns = 80
 	// flagColumns is where the description of a flag starts. A longer flag gets a line of its own.
-	flagColumns = 28
+	flagColumns = 30
 )
 
 // addHelp customizes the help and usage errors of root and all subcommands. The help is wrapped to helpColumns,
@@ -113,8 +113,9 @@ func usageOf(title string, flags *pflag.FlagSet) string {
 func flagUsage(f *pflag.Flag) string {
 	alone := pflag.NewFlagSet("", pflag.ContinueOnError)
 	alone.AddFlag(f)
-	name, description, _ := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "   ")
-	name = "  " + strings.TrimSuffix(name, "[=true|false]") // This suffix of boolean flags only clutters the help.
+	line := alone.FlagUsages()
+	name, description, _ := strings.Cut(strings.TrimLeft(line, " "), "   ")
+	name = line[:strings.IndexByte(line, '-')] + strings.TrimSuffix(name, "[=true|false]") // This suffix of boolean flags only clutters the help.
 	indent := "\n" + strings.Repeat(" ", flagColumns)
 	if len(name)+2 > flagColumns {
 		name += indent

@@ -22,6 +22,8 @@ func TestImportAsksInsteadOfGuessing(t *testing.T) {
 	}{
 		"header of words": {"a.csv", words, "", `("Welsh", "English")`, "--header", dog},
 		"data of words":   {"a.csv", words, "", "--header=false", "--header=false", map[string]string{"0 Welsh": "English", "0 ci": "dog"}},
+		"tabs in text":    {"a.txt", "Welsh\tEnglish\nci\tdog\n", "", `("Welsh", "English")`, "--header", dog},
+		"ids in text":     {"a.txt", "id\tname\n1\ta\n2\tb\n", "", "", "", map[string]string{"0 1": "a", "0 2": "b"}},
 		"repeated key":    {"a.csv", "key,value\nci,hound\nci,dog\n", "", "--last-wins", "--last-wins", dog},
 		"spaced rows":     {"a.csv", "n,cy,en\n1, ci, dog\n", "--key-column cy --value-column en", "--delimiter ', '", "--delimiter=, ", dog},
 		"spaced TSV":      {"a.tsv", "key\tvalue\nci\t dog\n", "", "--delimiter 'tab '", "--delimiter=tab ", dog},

@@ -113,14 +113,14 @@ func (in *input) keyAdvice() error {
 			"and otherwise select the fields with import's --key-column and --value-column", text)
 	}
 	return advicef("%s; select the key with import's %s, and the value with --value-column unless it is the whole object",
-		text, cmp.Or(uniqueKeyFlag(sample), anyKeyFlag))
+		text, keyFlag(sample))
 }
 
 // nestedAdvice names the flags that reach the selected fields, if they are inside objects. Otherwise it returns nil.
 func (in *input) nestedAdvice() error {
-	flags, ok := in.selected.flagsFor(in.shape.Sample)
-	if ok && flags != "" {
-		return advicef("a selected field is inside an object; select it with %s instead", flags)
+	located, ok := in.selected.locatedIn(in.shape.Sample)
+	if ok && located.flags() != in.selected.flags() {
+		return advicef("a selected field is inside an object; select it with %s instead", located.flags())
 	}
 	paths := pathsOf(in.selected.Key.Names()[0], in.shape.Sample.Paths())
 	if len(paths) > 1 && !in.isOneObject() {
@@ -165,8 +165,8 @@ func (in *input) listAdvice() error {
 // flagsForList returns the flags that the objects of a list need besides --records, or "".
 func (in *input) flagsForList(sample jsonfile.Sample) string {
 	if in.selected.Key != nil {
-		if flags, ok := in.selected.flagsFor(sample); ok {
-			return flags
+		if located, ok := in.selected.locatedIn(sample); ok {
+			return located.flags()
 		}
 	}
 	switch sample.Content() {
@@ -177,5 +177,5 @@ func (in *input) flagsForList(sample jsonfile.Sample) string {
 	case jsonfile.EtcdEntries:
 		return "--format etcd"
 	}
-	return cmp.Or(uniqueKeyFlag(sample), "and "+anyKeyFlag)
+	return keyFlag(sample)
 }

@@ -54,19 +54,24 @@ func TestRefusedJSONNamesTheFlagThatReadsIt(t *testing.T) {
 		{etcd, "--key-template x/{key}", "--format etcd", "--format etcd", decoded},
 		{`{"header":{"revision":2},"kvs":[` + etcd + `]}`, columns, "--format etcd", "--format etcd", decoded},
 		{`{"result":[` + consul + `]}`, "--records result", "--format consul", "--records result --format consul", decoded},
-		{`{"result":[` + consul + `]}`, "", `"result"; import's --records`, "--records result --format consul", decoded},
+		{`{"result":[` + consul + `]}`, "", "--records result --format consul", "--records result --format consul", decoded},
 		{export, columns, "only if no key is selected", "", map[string]string{"3 session": "x, expiring"}},
 
-		{mongo, "--key-column _id.$oid", "--key-template", "--key-template {_id.$oid}", map[string]string{"0 65ab": mongo}},
-		{mongo, "--key-column _id", "--key-template", "--key-template {_id.$oid}", map[string]string{"0 65ab": mongo}},
-		{`{"data":[` + feature + `]}`, "--records data --key-column id", "nested field", "--records data --key-template {properties.id}",
+		{mongo, "--key-column _id.$oid", "--key-template '{_id.$oid}'", "--key-template {_id.$oid}", map[string]string{"0 65ab": mongo}},
+		{mongo, "--key-column _id", "--key-template '{_id.$oid}'", "--key-template {_id.$oid}", map[string]string{"0 65ab": mongo}},
+		{mongo + "\n" + strings.Replace(mongo, "65ab", "65ac", 1), "", "--key-template '{_id.$oid}'", "--key-template {_id.$oid} --value-column n",
+			map[string]string{"0 65ab": "1", "0 65ac": "1"}},
+		{`{"features":[` + feature + `]}`, "--key-template p/{id} --value-column name",
+			"--records features --key-template 'p/{properties.id}' --value-column properties.name",
+			"--records features --key-template p/{properties.id} --value-column properties.name", map[string]string{"0 p/1": "Ada"}},
+		{`{"data":[` + feature + `]}`, "--records data --key-column id", "--key-template '{properties.id}'", "--records data --key-template {properties.id}",
 			map[string]string{"0 1": feature}},
 
-		{`{"data":[` + manyObjects + `]}`, "", "--records", "--records data --key-column id", many},
-		{`{"id":"all","data":[` + manyObjects + `]}`, "--key-column id", "--records", "--records data --key-column id", many},
-		{wrapped + "\n" + wrapped, "", `"page.data"`, "--records page.data --key-column id", rows},
-		{wrapped, "--key-column id", `"page.data"`, "--records page.data --key-column id", rows},
-		{wrapped, "--records data", `"page.data"`, "--records page.data --key-column id", rows},
+		{`{"data":[` + manyObjects + `]}`, "", "--records data --key-column id", "--records data --key-column id", many},
+		{`{"id":"all","data":[` + manyObjects + `]}`, "--key-column id", "--records data --key-column id", "--records data --key-column id", many},
+		{wrapped + "\n" + wrapped, "", "--records page.data --key-column id", "--records page.data --key-column id", rows},
+		{wrapped, "--key-column id", "--records page.data --key-column id", "--records page.data --key-column id", rows},
+		{wrapped, "--records data", "--records page.data --key-column id", "--records page.data --key-column id", rows},
 		{`{"data":[{"key":"a","value":"1"}]}`, "", "--records", "--records data", map[string]string{"0 a": "1"}},
 		{`{"1":` + one + `,"2":` + two + `}`, "--key-column id", "members of an object", "", rows},
 	} {
@@ -88,6 +93,9 @@ func TestRefusedJSONNamesTheFlagThatReadsIt(t *testing.T) {
 			code, output := importAs(test.flags)
 			if stored := storedRecords(t, node.addr); code == 0 || len(stored) > 0 || !strings.Contains(output, test.named) {
 				t.Errorf("%s exits with %d and stores %q, want a refusal with %q\n%s", name, code, stored, test.named, output)
+			}
+			if strings.Contains(output, "jq") != strings.Contains(test.named, "members") || strings.Contains(output, "--format text") {
+				t.Errorf("%s has advice that does not apply:\n%s", name, output)
 			}
 			code, output = importAs(test.right)
 			if got := storedRecords(t, node.addr); code != 0 || !maps.Equal(got, test.want) {

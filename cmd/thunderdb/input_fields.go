@@ -12,9 +12,6 @@ import (
 
 // This file finds the fields of JSON objects that advice names.
 
-// anyKeyFlag stands for the key's flag if no field is evidently the key.
-const anyKeyFlag = "--key-column or --key-template"
-
 // identifier matches the path of a field whose name says that it identifies its object, such as properties.id or _id.$oid.
 var identifier = regexp.MustCompile(`(?i)(^|\.)([_@]?id|uuid|key)(\.\$\w+)?$`)
 
@@ -26,18 +23,20 @@ func describeFields(sample jsonfile.Sample) string {
 	return "the fields " + ingest.QuoteNames(paths)
 }
 
-// uniqueKeyFlag returns the flag that selects an identifier, or else the only field that differs in all objects. It
-// returns "" if there is neither.
-func uniqueKeyFlag(sample jsonfile.Sample) string {
+// keyFlag returns the flag that selects an identifier, or else the only field that differs in all objects. If there is
+// neither, it leaves the field to the user.
+func keyFlag(sample jsonfile.Sample) string {
 	const mostTried = 100
 	paths := sample.Paths()
-	unique := slices.DeleteFunc(paths[:min(len(paths), mostTried)], func(path string) bool { return !identifies(sample, "{"+path+"}") })
+	unique := slices.DeleteFunc(slices.Clone(paths[:min(len(paths), mostTried)]), func(path string) bool { return !identifies(sample, "{"+path+"}") })
 	if named := slices.DeleteFunc(slices.Clone(unique), func(path string) bool { return !identifier.MatchString(path) }); len(named) > 0 {
 		unique = []string{slices.MinFunc(named, func(a, b string) int { return strings.Count(a, ".") - strings.Count(b, ".") })}
 	}
 	switch {
+	case len(unique) != 1 && strings.Contains(strings.Join(paths, ""), "."):
+		return "--key-template " + shellword.Quote("{FIELD}")
 	case len(unique) != 1:
-		return ""
+		return "--key-column FIELD"
 	case strings.Contains(unique[0], "."):
 		return "--key-template " + shellword.Quote("{"+unique[0]+"}")
 	}
@@ -60,32 +59,38 @@ func pathsOf(name string, paths []string) []string {
 	})
 }
 
-// flagsFor returns the flags that reach the selected fields in the objects, or "" if the present ones do. ok is false if
-// the objects lack a field of the key, or have it in several places.
-func (s jsonSelection) flagsFor(sample jsonfile.Sample) (flags string, ok bool) {
+// locatedIn returns the selection that reaches the same fields in the objects, even if they are nested. ok is false if the
+// objects lack a field of the key, or have it in several places.
+func (s jsonSelection) locatedIn(sample jsonfile.Sample) (_ jsonSelection, ok bool) {
 	paths := sample.Paths()
-	template := s.template
 	for _, name := range s.Key.Names() {
 		found := pathsOf(name, paths)
 		if len(found) != 1 {
-			return "", false
+			return s, false
 		}
-		template = strings.ReplaceAll(template, "{"+name+"}", "{"+found[0]+"}")
+		s.template = strings.ReplaceAll(s.template, "{"+name+"}", "{"+found[0]+"}")
 	}
-	value := s.Value
-	if found := pathsOf(value, paths); len(found) == 1 && !strings.HasPrefix(found[0], value+".") {
-		value = found[0]
+	if found := pathsOf(s.Value, paths); len(found) == 1 && strings.HasSuffix(found[0], "."+s.Value) {
+		s.Value = found[0]
 	}
-	needsTemplate := s.Key.IsColumn() && strings.Contains(template+value, ".")
-	switch {
-	case !identifies(sample[:1], template):
-		return "", false
-	case template == s.template && value == s.Value && !needsTemplate:
-		return "", true
-	case value == "":
-		return "--key-template " + shellword.Quote(template), true
+	if s.Key.IsColumn() && !strings.Contains(s.template+s.Value, ".") {
+		return s, sample[:1].Identifies(s.Key)
 	}
-	return "--key-template " + shellword.Quote(template) + " --value-column " + shellword.Quote(value), true
+	key, err := ingest.ParseTemplate(s.template)
+	s.Key = key
+	return s, err == nil && sample[:1].Identifies(key)
+}
+
+// flags returns the flags that select the key and the value.
+func (s jsonSelection) flags() string {
+	flags := "--key-template " + shellword.Quote(s.template)
+	if s.Key.IsColumn() {
+		flags = "--key-column " + shellword.Quote(s.Key.Names()[0])
+	}
+	if s.Value != "" {
+		flags += " --value-column " + shellword.Quote(s.Value)
+	}
+	return flags
 }
 
 // fitsMembers reports whether several members of an input's first object, which has these paths, have the field of the key.

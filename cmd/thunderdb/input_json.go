@@ -44,7 +44,7 @@ func (in *input) readJSON(format string) error {
 		in.convert(shape.Content)
 	case format == "" && !shape.Sample.StartsWithRecord():
 		if a := in.adviceOnRejection(); a != nil {
-			return usageError{fmt.Errorf("%s looks like JSON: %w", in.name, a)}
+			return usageError{fmt.Errorf("%s looks like JSON\n%w", in.name, a)}
 		}
 		return looksLike(in.name, "JSON", "use --format ndjson")
 	case shape.Keyless:

@@ -61,7 +61,7 @@ func TestOpenInput(t *testing.T) {
 		{"bad-first.json", "", "{\"id\":1,}\n{\"key\":\"a\"}\n", client.NDJSON, "{\"id\":1,}\n{\"key\":\"a\"}\n"},
 		{"mac", "", "a: 1\rb: 2\r", "", "looks like YAML"},
 		{"export", "text", `{"key":"a b"}`, client.Text, `{"key":"a b"}`},
-		{"columns", "", "Key\tValue\r\na\tb c\r\n", "", "use --format csv"},
+		{"columns", "", "Key;Value\r\na;b c\r\n", "", "use --format csv"},
 	} {
 		path := filepath.Join(t.TempDir(), test.name)
 		if err := os.WriteFile(path, []byte(test.in), 0o600); err != nil {

@@ -27,9 +27,10 @@ func newServeCommand() *cobra.Command {
 		Short:      "Start a node",
 		Long: `Start a node. Most nodes need only these flags:
 
-      --join HOST:PORT    join a cluster, through the gossip address of any member
+      --join HOST:PORT    join a cluster, through any member's gossip address
       --data-dir DIR      keep the data here (default: under ./thunderdb-data)
-      --store URL         or choose any store: memory, disk:DIR, redis://... or memcached://...
+      --store URL         or choose any store: memory, disk:DIR, redis://...
+                          or memcached://...
       --name NAME         name the node (default: the host name)
       --http HOST:PORT    serve HTTP clients here (default: 127.0.0.1:8080)
       --redis HOST:PORT   also serve Redis clients, as at 127.0.0.1:6379
@@ -43,7 +44,7 @@ answers. Beside other nodes, it takes free ports and a free name unless they are
 and prints its URL. To create a cluster on several machines, give all nodes the same
 --join and --bootstrap-expect.`,
 		Example: `  thunderdb serve
-  thunderdb serve --join 127.0.0.1:7946    # in another terminal, for each further node`,
+  thunderdb serve --join 127.0.0.1:7946    # each further node, in its own shell`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := setSecrets(cmd, cfg); err != nil {

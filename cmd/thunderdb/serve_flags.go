@@ -90,7 +90,7 @@ func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 }
 
 func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.cfg.Store.URL, "store", "", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...] (default: on disk under ./thunderdb-data, or memory with --eviction)")
+	f.StringVar(&o.cfg.Store.URL, "store", "", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,...][/DB] or memcached://HOST:PORT[,...] (default: on disk under ./thunderdb-data, or memory with --eviction)")
 	annotate(f.Lookup("store"), suggestFor, "--storage")
 	f.String("data-dir", "", "keep the data on disk in `DIR`, which is created if missing; short for --store disk:DIR")
 	annotate(f.Lookup("data-dir"), suggestFor, "--dir", "--datadir", "--dbpath", "--disk", "--path", "--persist")

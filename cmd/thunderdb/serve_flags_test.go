@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestServeHelpGroupsEveryFlag(t *testing.T) {
 		topic := annotation(f, topicKey)
 		_, section, _ := strings.Cut(help, "\n"+topic+":\n")
 		section, _, _ = strings.Cut(section, "\n\n")
-		if !strings.Contains(section, "\n      --"+f.Name+" ") && !strings.HasPrefix(section, "      --"+f.Name+" ") {
+		if !regexp.MustCompile(`(?m)^      --` + f.Name + `\s`).MatchString(section) {
 			t.Errorf("--%s is not listed under its topic %q", f.Name, topic)
 		}
 	})

@@ -12,7 +12,7 @@ func TestRepeatsBeyondTheBoundAreFoundIfTheyAreClose(t *testing.T) {
 		if r.Replaces(fmt.Append(nil, i), nil) {
 			t.Fatalf("key %d is new, but replaces another", i)
 		}
-		if earlier := max(0, i-repeatStep/4); !r.Replaces(fmt.Append(nil, earlier), []byte("other")) {
+		if earlier := i - repeatStep/4; earlier >= 0 && !r.Replaces(fmt.Append(nil, earlier), []byte("other")) {
 			t.Fatalf("missed a repeat of key %d after key %d", earlier, i)
 		}
 	}

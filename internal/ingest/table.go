@@ -178,12 +178,8 @@ func (t *Table) checkRepeat() error {
 	if t.layout.LastWins || !t.repeats.Replaces(t.record.Key, t.record.Value) {
 		return nil
 	}
-	advice := ""
-	if t.columns.written > 2 {
-		advice = ", or select a key that is unique"
-	}
-	return Doubtf("line %d would replace an earlier record with the key %.100q; import with %v to keep only the last of each key%s",
-		t.row.line, t.record.Key, Layout{LastWins: true}, advice)
+	return Doubtf("line %d would replace an earlier record with the key %.100q; import with %v to keep only the last of each key, "+
+		"or make the keys unique", t.row.line, t.record.Key, Layout{LastWins: true})
 }
 
 // checkSpelling returns an error if the current row suggests another delimiter or other rules for quotes.

@@ -81,17 +81,16 @@ func (t *Table) useUnnamed() error {
 func (t *Table) inferHeader(rows, records []sampleRow) error {
 	first := &records[0]
 	declared, err := t.declaredHeader(rows)
-	answer := Layout{Header: true}
 	switch {
 	case err != nil:
 		return err
 	case declared.line != first.line:
-		answer = headerAt(first.line)
-	case isHeader(records, t.columns.key) && t.tableAbove(first) == nil:
-		t.ReportHeader(first.String())
-		return t.readHeader(first)
+		return askHeader(&first.row, headerAt(first.line))
+	case !isHeader(records, t.columns.key) || t.tableAbove(first) != nil:
+		return askHeader(&first.row, Layout{Header: true})
 	}
-	return askHeader(&first.row, answer)
+	t.ReportHeader(first.String())
+	return t.readHeader(first)
 }
 
 // askHeader asks whether a row is the header. answer says that it is.

@@ -33,11 +33,10 @@ var (
 // detectTable returns CSV, TSV or nil. It consumes no line.
 func detectTable(l *ingest.Lines) *Kind {
 	rows := firstRows(l)
-	isDelimiter := func(delimiter rune) bool { return areDelimited(rows, delimiter) }
 	switch {
 	case isTSV(rows):
 		return TSV
-	case strings.ContainsFunc(ingest.Delimiters, isDelimiter):
+	case strings.ContainsFunc(ingest.Delimiters, func(delimiter rune) bool { return areDelimited(rows, delimiter) }):
 		return CSV
 	}
 	return nil

@@ -32,7 +32,7 @@ type List struct {
 func (s *Shape) Lists() []List { return s.outer.lists("", 0, maxListDepth) }
 
 // Paths returns the paths of the fields that were seen in the input's first object.
-func (s *Shape) Paths() []string { return Sample{s.outer}.Paths() }
+func (s *Shape) Paths() []string { return s.outer.paths("", maxListDepth) }
 
 // MainList returns the list that is most of the input's first object. Its Sample is empty if there is none.
 func (s *Shape) MainList() List { return s.outer.mainList() }
