@@ -240,7 +240,7 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	}
 	totals, err := c.Import(ctx, in.format, in, events.show, i.options()...)
 	events.finish(&totals)
-	a := in.adviceOnResult(totals.Stored, totals.Failed, err)
+	a := cmp.Or(in.adviceOnResult(totals.Stored, totals.Failed, err), events.shortRowsAdvice())
 	err = i.report(totals, err)
 	if a != nil && err != nil {
 		return errors.Join(err, a)

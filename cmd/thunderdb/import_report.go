@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // notCopied starts a line about something that --skip-unsupported has left out.
@@ -18,6 +20,7 @@ type importReport struct {
 	mu       sync.Mutex // guards the fields below
 	bar      *progress
 	rejected int64  // the records that the node never saw
+	short    int64  // those of them that are rows of several fields, but too few
 	header   string // as in BulkLine.SkippedHeader
 	finished bool   // The input may still be read after a failed import.
 }
@@ -40,6 +43,9 @@ func (r *importReport) reject(position int64, err error) {
 	defer r.mu.Unlock()
 	if !r.finished {
 		r.rejected++
+		if width, ok := errors.AsType[ingest.WidthError](err); ok && width.Found > 1 && width.Found < width.Needed {
+			r.short++
+		}
 		r.bar.message(fmt.Sprintf("%s %d: %v", r.in.unit, position, err))
 	}
 }
@@ -67,4 +73,15 @@ func (r *importReport) finish(totals *client.BulkLine) {
 	totals.SkippedHeader = r.header
 	totals.Read += r.rejected
 	totals.Failed += r.rejected
+}
+
+// shortRowsAdvice returns advice if the table seems to omit empty fields, and nil otherwise. A single short row may be
+// truncated, and the flag would also store a rejected line of one field, which may be a note.
+func (r *importReport) shortRowsAdvice() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.short < 2 || r.short < r.rejected {
+		return nil
+	}
+	return errors.New("if the missing fields are empty, import with --short-rows")
 }

@@ -243,11 +243,4 @@ func trimEnd(line []byte) []byte {
 }
 
 // Blank reports whether a line contains only white space or Ctrl-Z, the DOS end-of-file marker.
-func Blank(line []byte) bool {
-	for _, c := range line {
-		if c != ' ' && c != '\t' && c != '\r' && c != '\n' && c != 0x1a {
-			return false
-		}
-	}
-	return true
-}
+func Blank(line []byte) bool { return len(bytes.TrimLeft(line, " \t\r\n\x1a")) == 0 }

@@ -42,6 +42,13 @@ func NewTable(lines *Lines, layout Layout, mayGrow func(bytes int) bool) *Table 
 var ErrSeparator = BadLine(errors.New("the row may have another delimiter than the comma; " +
 	"name the right one with --delimiter, or start the file with a header such as key,value"))
 
+// WidthError rejects a row that has too few or too many columns. It names no flag, because one row may be a comment or truncated.
+type WidthError struct{ Needed, Found int }
+
+func (e WidthError) Error() string {
+	return fmt.Sprintf("expected %d columns, found %d", e.Needed, e.Found)
+}
+
 var errSpacedQuote = BadLine(errors.New("a quoted field has spaces outside its quotes"))
 
 // errNoRecord is the result of a row that holds no data.
@@ -218,8 +225,8 @@ func (t *Table) checkColumns() error {
 	isShort := r.columns < c.needed && (!t.dialect.ShortRows || r.isRemark())
 	isSelected := t.layout.selectsPair() || (t.template != nil && t.layout.ValueColumn != "")
 	isWide := r.filled > c.needed && r.columns != c.written && !isSelected
-	if isShort || isWide { // The flags that accept such rows would also store comments, totals and truncated values.
-		return BadLine(fmt.Errorf("expected %d columns, found %d", c.needed, r.columns))
+	if isShort || isWide {
+		return BadLine(WidthError{Needed: c.needed, Found: r.columns})
 	}
 	if c.value == wholeRow || t.layout.ValueColumn != "" {
 		return nil
