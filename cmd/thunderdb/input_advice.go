@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/shellword"
@@ -18,6 +19,8 @@ func (a *importAdvice) Error() string { return a.text }
 
 func advicef(format string, args ...any) error { return &importAdvice{fmt.Sprintf(format, args...)} }
 
+const membersAdvice = "if the records are the members of an object, first turn them into a list, as with jq"
+
 // adviceOnResult returns the likely cause if an import of JSON has failed, or nil. err is the import's own error.
 func (in *input) adviceOnResult(stored, failed int64, err error) error {
 	hasFailedRecords := err == nil && failed > 0
@@ -26,7 +29,11 @@ func (in *input) adviceOnResult(stored, failed int64, err error) error {
 	case in.shape == nil:
 		return nil
 	case errors.Is(err, jsonfile.ErrNoList) && len(in.shape.Sample) == 0:
-		return cmp.Or(in.membersAdvice(), in.listAdvice())
+		isInside := func(path string) bool { return strings.HasPrefix(path, in.selected.records+".") }
+		if slices.ContainsFunc(in.shape.Paths(), isInside) && !slices.ContainsFunc(in.shape.Lists(), in.isMemberOfSelected) {
+			return advicef(membersAdvice)
+		}
+		return in.listAdvice()
 	case stored == 0 && in.converter == nil && rejectedAll:
 		return in.adviceOnRejection()
 	}
@@ -80,8 +87,8 @@ func (in *input) adviceOnRejection() error {
 		lists = in.listAdvice()
 	}
 	switch {
-	case in.selected.Key != nil && in.isOneObject():
-		return cmp.Or(in.nestedAdvice(), lists, in.membersAdvice())
+	case in.isOneObject() && in.selected.fitsMembers(shape.Paths()):
+		return errors.Join(advicef(membersAdvice), lists)
 	case in.selected.Key != nil:
 		return cmp.Or(in.nestedAdvice(), lists)
 	case lists == nil && shape.Content == jsonfile.Rows:
@@ -129,12 +136,10 @@ func (in *input) nestedAdvice() error {
 	return nil
 }
 
-// membersAdvice returns advice if the input is an object whose members are the records, and nil otherwise.
-func (in *input) membersAdvice() error {
-	if !in.selected.fitsMembers(in.shape.Paths()) {
-		return nil
-	}
-	return advicef("the records are the members of an object; first turn them into a list, as with jq")
+// isMemberOfSelected reports whether a list is a member of the object that --records has selected.
+func (in *input) isMemberOfSelected(list jsonfile.List) bool {
+	name, isInside := strings.CutPrefix(list.Path, in.selected.records+".")
+	return isInside && !strings.Contains(name, ".")
 }
 
 // listAdvice names the flags that read a list inside a wrapper. It returns nil if there is no list.
@@ -151,14 +156,19 @@ func (in *input) listAdvice() error {
 	if len(lists) == 1 {
 		list = lists[0]
 	}
-	if list.Path == "" {
-		var paths []string
-		for _, l := range lists {
-			paths = append(paths, l.Path)
+	var others []string
+	for _, l := range lists {
+		if l.Path != list.Path {
+			others = append(others, l.Path)
 		}
-		return advicef("%s has lists of objects at %s; select one with import's --records", where, ingest.QuoteNames(paths))
+	}
+	if len(list.Sample) == 0 {
+		return advicef("%s has lists of objects at %s; select one with import's --records", where, ingest.QuoteNames(others))
 	}
 	flags := strings.TrimSpace("--records " + shellword.Quote(list.Path) + " " + in.flagsForList(list.Sample))
+	if len(others) > 0 {
+		flags += "; smaller lists are at " + ingest.QuoteNames(others)
+	}
 	return advicef("%s has a list of objects with %s; read it with import's %s", where, describeFields(list.Sample), flags)
 }
 

@@ -74,6 +74,7 @@ func TestRefusedJSONNamesTheFlagThatReadsIt(t *testing.T) {
 		{wrapped, "--records data", "--records page.data --key-column id", "--records page.data --key-column id", rows},
 		{`{"data":[{"key":"a","value":"1"}]}`, "", "--records", "--records data", map[string]string{"0 a": "1"}},
 		{`{"1":` + one + `,"2":` + two + `}`, "--key-column id", "members of an object", "", rows},
+		{`{"1":` + one + `,"2":` + two + `}`, "--records 1", "members of an object", "", rows},
 	} {
 		file := filepath.Join(t.TempDir(), "my data.json")
 		if err := os.WriteFile(file, []byte(test.in), 0o600); err != nil {

@@ -25,7 +25,7 @@ var (
 
 var (
 	// openField matches a line that ends within a quoted field.
-	openField = regexp.MustCompile(`(^|[,;|])"([^"]|"")*$`)
+	openField = regexp.MustCompile(`(^|[,;|\t])"([^"]|"")*$`)
 	// typicalText matches a line with a key such as user:1 or app.port, or with a value in brackets.
 	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
 )
@@ -42,15 +42,15 @@ func detectTable(l *ingest.Lines) *Kind {
 	return nil
 }
 
-// isTSV reports whether the rows need the rules of a table with tabs. Only titles and a last row may be text without a tab.
+// isTSV reports whether the rows need the rules of a table with tabs. Apart from titles and a last row, few may be text.
 func isTSV(rows []string) bool {
 	lacksTab := func(row string) bool { return !strings.Contains(row, "\t") }
 	table := slices.DeleteFunc(slices.Clone(rows), lacksTab)
 	if 2*len(table) <= len(rows) {
 		return false
 	}
-	isText := func(row string) bool { return lacksTab(row) && strings.Contains(row, " ") }
-	if slices.ContainsFunc(rows[slices.Index(rows, table[0]):len(rows)-1], isText) {
+	isNoText := func(row string) bool { return !lacksTab(row) || !strings.Contains(row, " ") }
+	if text := slices.DeleteFunc(slices.Clone(rows[slices.Index(rows, table[0]):len(rows)-1]), isNoText); 4*len(text) > len(rows) {
 		return false
 	}
 	first, value, _ := strings.Cut(table[0], "\t")

@@ -38,6 +38,8 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"email\tname\nada@example.org\tAda\n",
 			"All people\nuser_id\tname\n1\tAda\n2\tBob\n(2 rows)\n",
 			"1\tAda\t1815\n",
+			"id\tname\n1\t\"Ada\nof\nLovelace Hall\"\n2\tBob\n",
+			"id\tname\n1\tAda\nsee also\n2\tBob\n",
 		},
 		"text": {
 			"user:1\t\"Ada\"\nuser:2\tBob\n",
