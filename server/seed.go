@@ -146,10 +146,10 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 }
 
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
-	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service}
+	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service, logger: i.Logger.Named("data")}
 	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Check: sync.OnceValues(r.check), Read: r.read, Report: r.report})
 	if _, isMissing := i.seeder.file.Missing(); isMissing {
-		i.Logger.Named("data").Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
+		r.logger.Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
 	}
 	if done.Skipped {
 		return SeedResult{Skipped: true}, err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/service"
@@ -16,6 +18,7 @@ type seedReader struct {
 	ctx     context.Context
 	seed    *Seed
 	service *service.Service
+	logger  hclog.Logger
 
 	records, invalid int64 // check counts all records, and the invalid ones among them.
 }
@@ -67,6 +70,7 @@ func (r *seedReader) parse(onlyChecks bool, add func(node.Record) error, reject 
 	opts := records.Options{Format: in.Format, Layout: in.Layout, DryRun: onlyChecks}
 	if !onlyChecks { // The check has already looked for repeated keys.
 		opts.Layout.LastWins = true
+		opts.ReportHeader = func(header string) { r.logger.Info("skipping the header of the table", "row", header) }
 	}
 	err = records.Read(r.service, in, opts, add, reject)
 	return errors.Join(err, in.Close())

@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -120,10 +121,12 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	switch {
 	case in.format == formatRDB:
 		err = errors.New("--data does not read RDB files; use thunderdb import")
-	case in.format != client.CSV && d.layout != client.CSVLayout{}:
-		err = errors.New("--data-header applies only to a file whose name ends in .csv or .tsv")
+	case in.format != client.CSV && d.layout != client.CSVLayout{} && len(in.peek()) > 0:
+		err = errors.New("--data-header applies only to a table; remove it, or give the file a name that ends in .csv or .tsv")
 	case d.opened:
 		err = in.refuseDoubts(consent{})
+	case in.kind == filekind.TSV: // Its ID has the format that its name implies.
+		in.format = client.Text
 	case in.isTableWithCR: // The checksum is that of lines that end in LF.
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}

@@ -220,6 +220,20 @@ func TestDataHeaderSaysWhatTheFirstRowIs(t *testing.T) {
 	}
 }
 
+func TestEvidentHeaderOfADataFileIsSkippedAndLogged(t *testing.T) {
+	t.Parallel()
+	p := startWithFlags(t, "--store", "memory", "--data", writeDataFile(t, "seed.txt", "id\tname\n1\tAda\n2\tBob\n"))
+	p.await(p.stderr, `skipping the header.*line 1`)
+	p.await(p.stderr, `loaded: .*stored=2`)
+}
+
+// The status advises an empty file, and the other flags may stay.
+func TestEmptyDataFileAcceptsDataHeader(t *testing.T) {
+	t.Parallel()
+	p := startWithFlags(t, "--store", "memory", "--data", os.DevNull, "--data-header")
+	p.await(p.stderr, `loaded: .*stored=0`)
+}
+
 // Earlier releases loaded such files, and their clusters must still find the checksum.
 func TestOnlyTheChecksumOfADataFileIgnoresDoubts(t *testing.T) {
 	t.Parallel()
