@@ -74,10 +74,8 @@ func checkRange(ctx context.Context, c *client.Client, r client.KeyRange, list k
 
 // isEmptyRange reports whether a range is known to have no key.
 func isEmptyRange(ctx context.Context, c *client.Client, r client.KeyRange) bool {
-	for range c.SortedKeys(ctx, r, 1) {
-		return false
-	}
-	return true
+	inRange := keyLister(func(string) iter.Seq2[client.KeyInfo, error] { return c.SortedKeys(ctx, r, 1) })
+	return !inRange.hasAny("")
 }
 
 // checkKeyToDelete returns an error if a key does not exist, and was meant as a pattern.

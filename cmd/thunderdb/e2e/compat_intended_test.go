@@ -3,11 +3,10 @@ package e2e
 import "strings"
 
 // intendedDifference is a deliberate change in the result of one row. Where the last release prints was, this build must
-// print now. The rest of the result must stay the same. A new release starts with an empty list.
+// print now. The rest of the result must stay the same. Give the reason in a comment. A new release starts with an empty list.
 type intendedDifference struct {
 	row      string
 	was, now string
-	reason   string
 }
 
 var intendedDifferences = []intendedDifference{}
