@@ -24,10 +24,8 @@ func (i *importer) keepToDatabase(ctx context.Context, in *input, reopen func() 
 	checked := func(records io.Reader) io.Reader {
 		check := ingest.DatabaseCheck{Selected: db}
 		return ingest.CheckLines(ingest.NewLines(records, nil, longestLine), func(line []byte) error {
-			err := check.Add(line)
-			if other, ok := errors.AsType[*ingest.DatabaseError](err); ok {
-				return fmt.Errorf("%s contradicts %s: %w: pipe the records through `jq -c 'select(.db == %d) | del(.db)'` into `thunderdb import - --db %d`",
-					databaseSetting(i.cmd), in.name, err, other.Named, db)
+			if err := check.Add(line); err != nil {
+				return fmt.Errorf("%s contradicts %s: %w", databaseSetting(i.cmd), in.name, err)
 			}
 			return ctx.Err()
 		})

@@ -31,7 +31,7 @@ func TestLateRecordOfAnotherDatabaseIsNeverStored(t *testing.T) {
 	} {
 		var stderr bytes.Buffer
 		code := run(t.Context(), []string{"import", test.source, "--db", "5", "--addr", node.addr}, test.stdin, &bytes.Buffer{}, &stderr)
-		if got := storedRecords(t, node.addr); code != exitFailed || !strings.Contains(stderr.String(), "del(.db)") || !maps.Equal(got, test.want) {
+		if got := storedRecords(t, node.addr); code != exitFailed || !strings.Contains(stderr.String(), "belongs to database 3") || !maps.Equal(got, test.want) {
 			t.Errorf("import %s: got exit code %d, %q and the keys %.20q", test.source, code, &stderr, got)
 		}
 	}

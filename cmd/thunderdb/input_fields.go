@@ -23,19 +23,25 @@ func describeFields(sample jsonfile.Sample) string {
 	return "the fields " + ingest.QuoteNames(paths)
 }
 
-// keyFlag returns the flag that selects an identifier, or else the only field that differs in all objects. If there is
-// neither, it leaves the field to the user.
+// keyFlag returns the flag that selects an identifier which differs in all objects. If there is none, it leaves the field
+// to the user. A database's own identifier comes first, and then the least nested one.
 func keyFlag(sample jsonfile.Sample) string {
 	const mostTried = 100
 	paths := sample.Paths()
-	unique := slices.DeleteFunc(slices.Clone(paths[:min(len(paths), mostTried)]), func(path string) bool { return !identifies(sample, "{"+path+"}") })
-	if named := slices.DeleteFunc(slices.Clone(unique), func(path string) bool { return !identifier.MatchString(path) }); len(named) > 0 {
-		unique = []string{slices.MinFunc(named, func(a, b string) int { return strings.Count(a, ".") - strings.Count(b, ".") })}
+	unique := slices.DeleteFunc(slices.Clone(paths[:min(len(paths), mostTried)]), func(path string) bool {
+		return !identifier.MatchString(path) || !identifies(sample, "{"+path+"}")
+	})
+	rank := func(path string) int {
+		if strings.HasPrefix(path, "_id") {
+			return -1
+		}
+		return strings.Count(path, ".")
 	}
+	slices.SortStableFunc(unique, func(a, b string) int { return rank(a) - rank(b) })
 	switch {
-	case len(unique) != 1 && strings.Contains(strings.Join(paths, ""), "."):
+	case len(unique) == 0 && strings.Contains(strings.Join(paths, ""), "."):
 		return "--key-template " + shellword.Quote("{FIELD}")
-	case len(unique) != 1:
+	case len(unique) == 0:
 		return "--key-column FIELD"
 	case strings.Contains(unique[0], "."):
 		return "--key-template " + shellword.Quote("{"+unique[0]+"}")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -55,13 +56,18 @@ func (in *input) inspect(name, format string) error {
 	return nil
 }
 
-// detectKind examines an input for which neither a flag nor its name gives a format. A table with tabs is read as such.
+// readsDifferently matches a line that text and a table with tabs read in different ways. It has a quoted field, or
+// a space but no tab, and is no comment.
+var readsDifferently = regexp.MustCompile(`(?m)(^|\t)"|^[^#\s][^\t\n]* [^\t\n]*\n`)
+
+// detectKind examines an input for which neither a flag nor its name gives a format. A table with tabs is read as such,
+// unless it may also be text with other records.
 func (in *input) detectKind(name string) {
 	var read bytes.Buffer
 	in.kind = filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), name)
+	in.isAssumedText = in.kind != filekind.TSV || readsDifferently.Match(read.Bytes())
 	in.Reader = io.MultiReader(&read, in.Reader)
-	in.isAssumedText = in.kind != filekind.TSV
-	if in.kind == filekind.TSV {
+	if !in.isAssumedText {
 		in.format = client.CSV
 	}
 }
@@ -75,12 +81,17 @@ func (in *input) checkText() error {
 	case in.kind == nil:
 		in.Reader = ingest.CheckText(in.Reader)
 		return nil
-	case in.kind == filekind.CSV:
+	}
+	advice := in.kind.Advice
+	if in.kind == filekind.TSV {
+		advice = "if it has no header or title, and each line is a key and a value with literal quotes, use --format text; otherwise " + advice
+	}
+	if in.kind == filekind.CSV || in.kind == filekind.TSV {
 		if _, err := ingest.NewTable(ingest.NewLines(in.Reader, nil, headSize), ingest.Layout{}, nil).Next(); ingest.IsDoubt(err) {
-			return looksLike(in.name, in.kind.Name, in.kind.Advice+". Also, "+err.Error())
+			advice += ". With --format csv, " + err.Error()
 		}
 	}
-	return looksLike(in.name, in.kind.Name, in.kind.Advice)
+	return looksLike(in.name, in.kind.Name, advice)
 }
 
 // peek returns a copy of the start of in, without leading byte order marks.

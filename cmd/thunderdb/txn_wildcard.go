@@ -29,19 +29,22 @@ func checkTxn(ctx context.Context, c *client.Client, doc []byte) error {
 
 func checkBranch(ctx context.Context, c *client.Client, name string, steps []txnStep) error {
 	var written []string
+	for _, step := range steps {
+		if step.Op == "put" || step.Op == "add" || step.Op == "append" {
+			written = append(written, step.Key)
+		}
+	}
 	for i, step := range steps {
 		var err error
 		switch {
-		case step.Op == "put" || step.Op == "add" || step.Op == "append":
-			written = append(written, step.Key)
 		case step.Op == "delete" && step.Key != "":
 			err = checkTxnKey(ctx, c, step.Key, written)
 		case step.Op == "delete" || step.Op == "list":
 			r := client.KeyRange{Prefix: step.Prefix, Start: step.Start, End: step.End}
-			err = checkRange(ctx, c, r, listerOf(ctx, c).with(written))
+			err = checkRange(ctx, c, r, txnLister(ctx, c, written))
 		}
 		if err != nil {
-			return fmt.Errorf("%s[%d]: %w", name, i, err)
+			return fmt.Errorf("%s[%d]: %w; if it is meant literally, use the field's _b64 form", name, i, err)
 		}
 	}
 	return nil
@@ -50,14 +53,17 @@ func checkBranch(ctx context.Context, c *client.Client, name string, steps []txn
 // checkTxnKey returns an error if a key to delete will not exist, and was meant as a pattern.
 func checkTxnKey(ctx context.Context, c *client.Client, key string, written []string) error {
 	isMissing := isMissingPattern(ctx, c, key, nil) && !slices.Contains(written, key)
-	if !isMissing || !listerOf(ctx, c).with(written).mayMatch(key) {
+	if !isMissing || !txnLister(ctx, c, written).mayMatch(key) {
 		return nil
 	}
 	return wildcardError("key", key, fmt.Sprintf(`replace it with "prefix":%q`, strings.TrimRight(key, "*")))
 }
 
-// with returns a lister that also has the keys that a transaction's earlier operations write.
-func (list keyLister) with(written []string) keyLister {
+// maxTxnListed limits the search for a key that matches a pattern, which covers the database if a wildcard comes first.
+const maxTxnListed = 1000
+
+// txnLister lists the keys that a transaction writes, and then the first ones of the cluster.
+func txnLister(ctx context.Context, c *client.Client, written []string) keyLister {
 	return func(prefix string) iter.Seq2[client.KeyInfo, error] {
 		return func(yield func(client.KeyInfo, error) bool) {
 			for _, key := range written {
@@ -65,7 +71,13 @@ func (list keyLister) with(written []string) keyLister {
 					return
 				}
 			}
-			list(prefix)(yield)
+			listed := 0
+			for key, err := range c.Keys(ctx, prefix) {
+				listed++
+				if !yield(key, err) || listed == maxTxnListed {
+					return
+				}
+			}
 		}
 	}
 }

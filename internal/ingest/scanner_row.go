@@ -51,11 +51,8 @@ func (r *row) field(column int) []byte {
 	return r.text[r.ends[column-1]:r.ends[column]]
 }
 
-// name returns a field as the name of a column.
-func (r *row) name(column int) []byte { return bytes.TrimFunc(r.field(column), isPadding) }
-
-// isPadding reports whether a character is ignored around a name.
-func isPadding(c rune) bool { return c == ' ' || c == '\t' || c == '\u00a0' || c == '"' }
+// name returns a field as the name of a column, without the padding around it.
+func (r *row) name(column int) []byte { return bytes.Trim(r.field(column), " \t\u00a0\"") }
 
 // names returns the fields as a header.
 func (r *row) names() []string {

@@ -113,7 +113,7 @@ func (t *Table) withFurtherDoubts(err error) error {
 	if !ok {
 		return err
 	}
-	return Doubtf(first.format+". Also, "+further.format, slices.Concat(first.args, further.args)...)
+	return Doubtf(first.format+". After the first of these choices, "+further.format, slices.Concat(first.args, further.args)...)
 }
 
 // readRow reads one row, and returns nil if it is a record.

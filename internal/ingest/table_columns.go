@@ -80,8 +80,7 @@ func (t *Table) selectPair(names []string, filled int) error {
 	case valueErr != nil && t.layout.ValueColumn != "":
 		return valueErr
 	case needed != 2 && (keyErr != nil || valueErr != nil):
-		return fmt.Errorf("found %d columns; select the key with --key-column and the value with --value-column; "+
-			"below a header, the value is otherwise the whole row", needed)
+		return fmt.Errorf("found %d columns; select two with --key-column and --value-column (with a header, --key-column alone stores whole rows)", needed)
 	case keyErr != nil && valueErr != nil:
 		key = 0
 		value = 1

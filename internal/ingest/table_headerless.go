@@ -86,6 +86,8 @@ func (t *Table) inferHeader(rows, records []sampleRow) error {
 		return err
 	case declared.line != first.line:
 		return askHeader(&first.row, headerAt(first.line))
+	case !isHeader(records, t.columns.key) && len(records) > 1 && isHeader(records[1:], t.columns.key):
+		return titleDoubt(&first.row, &records[1].row)
 	case !isHeader(records, t.columns.key) || t.tableAbove(first) != nil:
 		return askHeader(&first.row, Layout{Header: true})
 	}

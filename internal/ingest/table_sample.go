@@ -89,23 +89,27 @@ func (t *Table) detectLineEnds() {
 	})
 }
 
-// detectPadding looks for a space after every delimiter of the first records. Any other space is data, unless the header
-// or the layout says otherwise.
+// detectPadding looks for a space after every delimiter of the first records, and for columns that are aligned by spaces.
+// Any other space is data, unless the header or the layout says otherwise.
 func (t *Table) detectPadding() error {
 	if t.trimSpaces || t.layout.KeepSpaces {
 		return nil
 	}
-	rows := t.sample(t.delimiter, SampleRows, func(r *row) bool { return r.hasUnspaced })
+	rows := t.sample(t.delimiter, SampleRows, func(r *row) bool { return r.hasUnspaced && !t.isAligned(r) })
 	rows = slices.DeleteFunc(rows, func(r sampleRow) bool { return r.isRemark() || (!r.hasSpaced && !r.hasUnspaced) })
-	if !isSpaced(rows) {
+	t.trimSpaces = isSpaced(rows) && t.header.line == 0 && len(rows) > 1 && t.delimiter != '\t'
+	isAligned := len(rows) > 1 && t.isAligned(&rows[0].row) && t.isAligned(&rows[1].row)
+	if t.trimSpaces || (!isSpaced(rows) && !isAligned) {
 		return nil
 	}
-	t.trimSpaces = t.header.line == 0 && len(rows) > 1 && t.delimiter != '\t'
-	if t.trimSpaces {
-		return nil
-	}
-	return Doubtf("the rows from line %d have a space after each delimiter; import with %v to ignore such spaces, or with %v if they are data",
+	return Doubtf("the rows from line %d have a space around their fields; import with %v to ignore such spaces, or with %v if they are data",
 		rows[0].line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
+}
+
+// isAligned reports whether a row without quotes has spaces around its key, or before its value.
+func (t *Table) isAligned(r *row) bool {
+	key := r.field(t.columns.key)
+	return !r.hasQuotes && (len(bytes.Trim(key, " ")) < len(key) || bytes.HasPrefix(r.field(max(0, t.columns.value)), []byte(" ")))
 }
 
 // readDeclaration consumes and applies a line such as sep=; which spreadsheets put above a table.

@@ -251,7 +251,7 @@ func TestNoColumnIsDroppedUnlessTheValueIsSelected(t *testing.T) {
 		{"key,value,ttl\na,1,\nb,2,60", "", `line 3 has data in column "ttl"`, map[string]string{"--value-column 2": "2: a=1 / 3: b=2"}},
 		{",key,value\n7,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
 		{"id,value,unit\n1,5,kg", "--key-column 'id'", `"unit"`, map[string]string{"--value-column 2": "2: 1=5"}},
-		{"a1,1,\nb2,2,x", "--header=false", "found 3 columns; select the key", nil},
+		{"a1,1,\nb2,2,x", "--header=false", "found 3 columns; select two", nil},
 	})
 }
 

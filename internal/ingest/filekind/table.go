@@ -100,10 +100,8 @@ func firstRows(l *ingest.Lines) (rows []string) {
 
 // textKey returns a line up to its first space or tab.
 func textKey(line string) string {
-	if end := strings.IndexAny(line, " \t"); end >= 0 {
-		return line[:end]
-	}
-	return line
+	key, _, _ := strings.Cut(strings.Replace(line, "\t", " ", 1), " ")
+	return key
 }
 
 // areDelimited reports whether the rows could be a table with this delimiter.
