@@ -63,6 +63,17 @@ func clientLeft(r *http.Request, err error) bool {
 	return errors.Is(err, context.Canceled) && !closedByServer
 }
 
+// checkInitialData returns an error for a request that uses keys, unless the cluster is known to have all its initial
+// data. A node knows that only once it has joined.
+func (s *Server) checkInitialData(needs auth.Permission) error {
+	usesKeys := needs&(auth.Read|auth.Write) != 0
+	if !usesKeys || s.service.AwaitedData() == nil {
+		return nil
+	}
+	s.awaitJoin()
+	return s.service.AwaitedData()
+}
+
 // serve runs the checks that all routes share, and then calls the request's handler.
 func (s *Server) serve(w *response, r *http.Request) error {
 	pages := w.route.cors
@@ -118,8 +129,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	guardOf(w).watch(claim{w: w, r: r, authorization: authorization, needs: do.needs})
 	if !w.route.public && !w.route.urgent {
 		s.service.AwaitStartup(r.Context())
-		usesKeys := do.needs&(auth.Read|auth.Write) != 0
-		if err := s.service.AwaitedData(); err != nil && usesKeys {
+		if err := s.checkInitialData(do.needs); err != nil {
 			return err
 		}
 	}

@@ -118,11 +118,14 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	if err != nil {
 		return server.Records{}, err
 	}
+	d.applyHeaderToTabs(in)
 	switch {
 	case in.format == formatRDB:
 		err = errors.New("--data does not read RDB files; use thunderdb import")
-	case in.format != client.CSV && d.layout != client.CSVLayout{} && len(in.peek()) > 0:
+	case d.contradictsHeader(in):
 		err = errors.New("--data-header applies only to a table; remove it, or give the file a name that ends in .csv or .tsv")
+	case d.opened && in.kind == filekind.TSV && in.isAssumedText:
+		err = errors.New("it may be text, or a table with tabs; pass --data-header if it has a header, or --data-header=false to store each line as it is")
 	case d.opened:
 		err = in.refuseDoubts(consent{})
 	case in.kind == filekind.TSV: // Its ID has the format that its name implies.
@@ -137,6 +140,26 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	layout := d.layout
 	layout.Delimiter = in.delimiter
 	return server.Records{ReadCloser: in, Format: in.format, Layout: layout}, nil
+}
+
+// applyHeaderToTabs lets --data-header settle a file with tabs whose name gives no format. Without a header, it is text.
+func (d *dataSource) applyHeaderToTabs(in *input) {
+	switch {
+	case in.kind != filekind.TSV:
+	case d.layout.Header:
+		in.format = client.CSV
+		in.isAssumedText = false
+	case d.layout.NoHeader:
+		in.format = client.Text
+		in.isAssumedText = true
+		in.kind = nil
+	}
+}
+
+// contradictsHeader reports whether --data-header is set for a file to which it cannot apply.
+func (d *dataSource) contradictsHeader(in *input) bool {
+	isHeaderlessText := in.format == client.Text && d.layout.NoHeader
+	return d.layout != client.CSVLayout{} && in.format != client.CSV && !isHeaderlessText && len(in.peek()) > 0
 }
 
 // dataFlag returns the flag that makes a choice about a table, which is that of import if --data has none.

@@ -227,6 +227,17 @@ func TestEvidentHeaderOfADataFileIsSkippedAndLogged(t *testing.T) {
 	p.await(p.stderr, `loaded: .*stored=2`)
 }
 
+func TestDataFileWithTabsAndNoHeaderIsText(t *testing.T) {
+	t.Parallel()
+	unclear := writeDataFile(t, "seed.txt", "host\tlocalhost\nmotd\told\nmotd\t\"hi\"\n")
+	expectRefusal(t, "--data-header=false to store each line", "--store", "memory", "--data", unclear)
+	for _, file := range []string{unclear, writeDataFile(t, "seed.txt", "u:1\ta\nu:2\tb\nmotd\t\"hi\"\n")} {
+		n := serveNode(t, "n1", "--data", file, "--data-header=false")
+		n.expectSuccess("status", "--wait")
+		n.expectValue("motd", `"hi"`)
+	}
+}
+
 // The status advises an empty file, and the other flags may stay.
 func TestEmptyDataFileAcceptsDataHeader(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,10 @@ type DataLoad struct {
 	HasFile bool `json:"has_file,omitempty"`
 	// Undecided is true until the node has a ring.
 	Undecided bool `json:"undecided,omitempty"`
+	// Checking is true until such a node has read and checked its file.
+	Checking bool `json:"checking,omitempty"`
+	// CanClear is true if the node can remove the keys of an interrupted load.
+	CanClear bool `json:"can_clear,omitempty"`
 	// Running is true while the node stores its file. Before that it reads the file, or waits for its turn.
 	Running bool `json:"running,omitempty"`
 	Percent int  `json:"percent,omitempty"` // of the file's records
@@ -45,6 +49,8 @@ func (v *View) dataLoads() []Problem {
 			continue
 		case load.Undecided && v.State != nil: // The cluster awaits its file only if the members say so.
 			continue
+		case load.Checking:
+			progress = fmt.Sprintf("; %s is still reading its file", name)
 		case load.Running:
 			progress = fmt.Sprintf("; %s has stored %d%% of its file", name, load.Percent)
 		}
@@ -54,10 +60,13 @@ func (v *View) dataLoads() []Problem {
 		waiting = append(waiting, name)
 	}
 	if absent := slices.DeleteFunc(slices.Clone(loaders), v.hasFile); len(absent) > 0 {
-		return append(out, interruptedLoad(absent))
+		return append(out, v.interruptedLoad(absent))
 	}
 	if len(waiting) == 0 {
 		return out
+	}
+	if v.State == nil && !slices.Contains(waiting, v.Self) { // It cannot create a cluster meanwhile.
+		waiting = append(waiting, v.Self)
 	}
 	serve := english.PluralWord(len(waiting), "serves", "serve")
 	p := Problem{
@@ -77,20 +86,40 @@ func (v *View) hasFile(node string) bool {
 }
 
 // interruptedLoad reports the nodes whose files the cluster awaits, but which do not answer or have no file.
-func interruptedLoad(nodes []string) Problem {
+func (v *View) interruptedLoad(nodes []string) Problem {
 	names := list(nodes)
 	finish := remedy.Manual(remedy.ChangeSettings, fmt.Sprintf("start %s with the same --data as before", names), nodes...)
-	abandon := remedy.Manual(remedy.ChangeSettings, fmt.Sprintf("start %s with --data /dev/null", names), nodes...)
 	p := Problem{
 		Kind: problemkind.DataLoading, State: Down,
-		What: fmt.Sprintf("the cluster serves no keys until the initial data is loaded, and the load by %s is unfinished and not running", names),
-		Advice: remedy.Advise("To finish an interrupted load, %v. To remove its keys and go on without them, %v. "+
-			"A new node with the same --name can do either.", finish, abandon),
+		What:   fmt.Sprintf("the cluster serves no keys until the initial data is loaded, and the load by %s is unfinished and not running", names),
+		Advice: remedy.Advise("To finish an interrupted load, %v. A new node can take a loader's place only with the same --name.", finish).Then(v.abandonLoad(nodes)),
 	}
 	if len(nodes) == 1 {
 		p.Node = nodes[0]
 	}
 	return p
+}
+
+// abandonLoad is the advice for going on without the files of some nodes. It suggests empty stores only if one of those
+// nodes confirms that the cluster is closed, because another may have missed its opening.
+func (v *View) abandonLoad(nodes []string) remedy.Advice {
+	canClear := true
+	isConfirmed := false
+	for name, stats := range v.Stats {
+		if load := stats.DataLoad; load != nil && !load.Undecided {
+			canClear = canClear && load.CanClear
+			isConfirmed = isConfirmed || (slices.Contains(nodes, name) && slices.Contains(load.Loaders, name))
+		}
+	}
+	switch {
+	case canClear:
+		return remedy.Advise("To remove its keys and go on without them, %v.",
+			remedy.Manual(remedy.ChangeSettings, fmt.Sprintf("start %s with --data /dev/null", list(nodes)), nodes...))
+	case isConfirmed:
+		return remedy.Advise("To go on without it, %v. No client has stored anything yet.",
+			remedy.Manual(remedy.ChangeSettings, "stop all nodes, and start them with empty stores and without that --data"))
+	}
+	return remedy.Advice{}
 }
 
 // WithFileChecks returns the problems of a node without a ring, given the result of [Outside]. If nothing else holds the

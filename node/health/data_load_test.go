@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -30,6 +31,25 @@ func TestProblemOfInitialDataSaysWhatTheClusterWaitsFor(t *testing.T) {
 		}
 		if len(got) != 1 || test.want == "" || !strings.Contains(got[0].What, test.want) || got[0].State != Down {
 			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestAdviceToAbandonALoadIsOnlyWhatWorks(t *testing.T) {
+	t.Parallel()
+	loader := []string{"n2"}
+	for name, test := range map[string]struct {
+		n1, n2                 *DataLoad
+		emptyFile, emptyStores bool
+	}{
+		"the only file":                {&DataLoad{Loaders: loader, CanClear: true}, nil, true, false},
+		"a second file":                {&DataLoad{Loaders: loader}, &DataLoad{Loaders: loader}, false, true},
+		"a second file of a lost node": {&DataLoad{Loaders: loader}, nil, false, false},
+	} {
+		v := View{State: new(topology.State), Stats: map[string]Stats{"n1": {DataLoad: test.n1}, "n2": {DataLoad: test.n2}}}
+		advice := v.dataLoads()[0].Advice.Render(remedy.Unknown)
+		if strings.Contains(advice, "/dev/null") != test.emptyFile || strings.Contains(advice, "empty stores") != test.emptyStores {
+			t.Errorf("%s: got %q", name, advice)
 		}
 	}
 }

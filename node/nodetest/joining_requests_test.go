@@ -1,10 +1,14 @@
 package nodetest
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // requestKey sends one HTTP request for the key k, without retries. It returns the status, and how long that took.
@@ -49,6 +53,24 @@ func TestKeyRequestWaitsForANodeThatIsJoining(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestKeyRequestThatWaitsForAJoinIsRefusedByAClosedCluster(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{Nodes: []string{"n1"}}, func(t *testing.T, c *txnCluster) {
+		interrupted := node.Seed{
+			ID:    "file",
+			Check: func() (int64, error) { return 1, nil },
+			Read:  func(func(node.Record) error) error { return io.ErrUnexpectedEOF },
+		}
+		if _, err := c.Node("n1").LoadOnce(t.Context(), interrupted); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Fatal(err)
+		}
+		c.Start("n2")
+		if status, took := c.requestKey("n2", http.MethodPut, "1"); status != http.StatusServiceUnavailable {
+			t.Errorf("got %d after %v, want 503", status, took)
+		}
+	})
 }
 
 func TestKeyRequestWaitsOneSecondForANodeThatCannotJoin(t *testing.T) {

@@ -40,7 +40,9 @@ const (
 
 // seedMark is one record. Marks only ever become done.
 type seedMark struct {
-	Done bool `json:"done,omitempty"`
+	// Started is in Unix milliseconds. Only releases up to 0.15.0 set it, and they need it after a rollback.
+	Started int64 `json:"started,omitempty"`
+	Done    bool  `json:"done,omitempty"`
 }
 
 type seedMarks map[string]seedMark
@@ -50,7 +52,10 @@ func (m seedMarks) joined(other seedMarks) seedMarks {
 	all := seedMarks{}
 	maps.Copy(all, m)
 	for key, mark := range other {
-		all[key] = seedMark{Done: mark.Done || all[key].Done}
+		if own, ok := all[key]; ok {
+			mark = seedMark{Started: min(own.Started, mark.Started), Done: own.Done || mark.Done}
+		}
+		all[key] = mark
 	}
 	return all
 }

@@ -91,9 +91,9 @@ func (s *Seeder) checkForNewCluster(seed Seed) error {
 	return nil
 }
 
-// mayPlanAlone reports whether this node has a file, and is the only member of a cluster without initial data.
+// mayPlanAlone reports whether this node is the only member of a cluster without initial data.
 func (s *Seeder) mayPlanAlone() bool {
-	if !s.File.Awaited() || !s.isOnlyMember() {
+	if !s.isOnlyMember() {
 		return false
 	}
 	marks := s.Log.snapshot()

@@ -24,7 +24,7 @@ func (s *Seeder) awaitsData() bool {
 	if s.Self.Keeper.State() == nil {
 		return s.File.Awaited()
 	}
-	return s.mayPlanAlone() || s.Log.snapshot().isClosed() // In this order, a new plan leaves no gap.
+	return (s.File.Awaited() && s.mayPlanAlone()) || s.Log.snapshot().isClosed() // In this order, a new plan leaves no gap.
 }
 
 // Awaited implements node.Node.AwaitedData.
@@ -57,7 +57,8 @@ func (s *Seeder) Annotate(stats *health.Stats) {
 	if !s.awaitsData() {
 		return
 	}
-	load := &health.DataLoad{HasFile: s.File.Awaited(), Undecided: s.Self.Keeper.State() == nil}
+	load := &health.DataLoad{HasFile: s.File.Awaited(), Undecided: s.Self.Keeper.State() == nil, CanClear: s.canClear()}
+	load.Checking = load.Undecided && s.offer.Load() == nil && !s.mayJoin.Load()
 	stats.DataLoad = load
 	if load.Undecided && s.joining.Load() != nil && !s.mayJoin.Load() {
 		stats.Waits = "it is checking its initial data"

@@ -52,8 +52,7 @@ func (s *Seeder) writeSeed(ctx context.Context, seed Seed) (SeedResult, error) {
 
 // clearInterrupted ensures that no record of this node's earlier attempts arrives late, or remains without being in file.
 func (s *Seeder) clearInterrupted(ctx context.Context, file string) error {
-	marks := s.Log.snapshot()
-	attempts := slices.DeleteFunc(marks.subjects(begunPrefix), func(f nodeFile) bool { return f.node != s.Self.Name })
+	attempts := slices.DeleteFunc(s.Log.snapshot().subjects(begunPrefix), func(f nodeFile) bool { return f.node != s.Self.Name })
 	if len(attempts) == 0 {
 		return nil
 	}
@@ -64,14 +63,17 @@ func (s *Seeder) clearInterrupted(ctx context.Context, file string) error {
 	if !slices.ContainsFunc(attempts, func(f nodeFile) bool { return f.file != file }) {
 		return nil
 	}
-	if marks.hasFiles() { // A flush would remove those too.
+	if !s.canClear() {
 		return errMixedContent
 	}
+	s.Self.Logger.Info("removing the keys of an interrupted load of other initial data")
 	flushing, cancel := context.WithTimeout(ctx, s.Self.Timeout)
 	defer cancel()
-	err := s.Flusher.Flush(flushing, namespace.All)
-	if errors.Is(err, kv.ErrNoScan) {
-		return errMixedContent
-	}
-	return err
+	return s.Flusher.Flush(flushing, namespace.All)
+}
+
+// canClear reports whether a flush works, and would remove no file that is loaded.
+func (s *Seeder) canClear() bool {
+	_, canFlush := s.Loader.store.(kv.Scanner)
+	return canFlush && !s.Log.snapshot().hasFiles()
 }
