@@ -63,6 +63,7 @@ func (l *countedLane) leave(t *Ticket, measure bool) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.queue.departures.fade(now)
+	l.queue.noteEnd(now, t.waiter)
 	if measure {
 		l.observe(now, t)
 	}

@@ -128,6 +128,8 @@ type Ticket struct {
 	weight int
 	id     uint64
 	round  uint64
+	// waiter is nil unless the call was queued.
+	waiter *waiter
 	// Paused is set if the process did not run for a while during the wait.
 	Paused bool
 }

@@ -118,6 +118,17 @@ func TestBurst(t *testing.T) {
 	}
 }
 
+func TestClientsThatLeaveDuringTheirCallsChangeTheOrder(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.offer(capacity*3/2, 20*time.Second, 3*time.Second)
+		w.clients.Wait()
+		late := int64(w.gate.Stats().Admitted) - w.inTime.Load()
+		if late > capacity {
+			t.Errorf("%d calls ended after their clients had left", late)
+		}
+	})
+}
+
 func TestBurstIsBoundedBeforeItsFirstReply(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.distance.Store(int64(4 * time.Second))

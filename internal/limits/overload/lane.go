@@ -175,6 +175,7 @@ func (l *lane) finish(now time.Time, w *waiter, err error) {
 	case err == nil:
 		l.queue.departures.served++
 		w.ticket = l.bound.admit(now, &w.Request)
+		w.ticket.waiter = w
 		w.ticket.Paused = l.pausedAt.After(w.since)
 	case errors.Is(err, ErrAbandoned):
 		l.totals.Abandoned++

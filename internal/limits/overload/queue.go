@@ -18,6 +18,9 @@ const (
 	// A client has waited for its reply if it was still connected briefWait after its last byte.
 	briefWait = 200 * time.Millisecond
 
+	// From lateReply after its arrival, a queued call is worth a poll at its end.
+	lateReply = time.Second
+
 	patientTurn = 8
 	// Beyond shortQueue waiters, only one in sampleStride is polled often.
 	shortQueue   = 64
@@ -176,6 +179,18 @@ func (q *queue) poll(now time.Time, w *waiter) {
 		}
 		w.presence = departed
 		q.departures.left++
+	}
+}
+
+// noteEnd counts a client that has left while its call ran. Otherwise the queue would keep its order while every reply
+// comes too late, until the wait alone exceeds the clients' timeout. w is nil if the call was not queued.
+func (q *queue) noteEnd(now time.Time, w *waiter) {
+	if w == nil || w.presence != connected || now.Sub(w.since) < lateReply {
+		return
+	}
+	q.poll(now, w)
+	if w.presence == departed {
+		q.departures.served = max(0, q.departures.served-1)
 	}
 }
 
